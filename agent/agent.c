@@ -96,7 +96,7 @@ static int check_identity(const struct agent *agent, struct tt_err *err)
     }
     if (r != TT_OK) {
         return TT_WRAP(err, r,
-                       "--cert %s (`tuttictl pki issue agent %s` makes one, --token-file gets one)",
+                       "--cert %s (create one with `tuttictl pki issue agent %s`, or request one with --token-file)",
                        o->cert_path, o->name);
     }
     if (info.identity.role != TT_IDENTITY_AGENT || strcmp(info.identity.name, o->name) != 0) {
@@ -115,7 +115,7 @@ static bool reload_context(struct tt_tls_context *context)
     bool changed = false;
     tt_err_init(&err);
     if (tt_tls_context_reload(context, &changed, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "agent", "new certificates cannot be used, the old ones stay",
+        TT_LOG(TT_LOG_WARN, "agent", "failed to load the new certificates; keeping the current ones",
                TT_F_ERR(&err));
         return false;
     }
@@ -148,7 +148,7 @@ static void tell_network(struct agent *agent)
     const struct rt_network_dirs *dirs = agent->driver->ops->network_dirs(agent->driver);
     if (dirs->configuration[0] == '\0') {
         TT_LOG(TT_LOG_WARN, "agent",
-               "the container runtime does not say where its network is configured");
+               "the container runtime does not report its CNI configuration directory");
     } else if (agent->network != NULL) {
         network_runtime_found(agent->network, dirs->plugins, dirs->configuration);
     } else {
@@ -160,12 +160,12 @@ static void runtime_condition(void *ctx, bool ready, const char *reason)
 {
     struct agent *agent = ctx;
     if (ready) {
-        TT_LOG(TT_LOG_INFO, "agent", "the container runtime answers",
+        TT_LOG(TT_LOG_INFO, "agent", "the container runtime is ready",
                TT_F_C("node", agent->driver->ops->version(agent->driver)));
         tell_network(agent);
         runtime_changed(agent);
     } else {
-        TT_LOG(TT_LOG_WARN, "agent", "the container runtime does not answer",
+        TT_LOG(TT_LOG_WARN, "agent", "the container runtime is not responding",
                TT_F_C("err", reason));
     }
     if (agent->node != NULL) {
@@ -220,7 +220,7 @@ static void pods_synced(void *ctx)
 static void pods_trouble(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
-    TT_LOG(TT_LOG_WARN, "agent", "the pods of this node cannot be watched now", TT_F_ERR(err));
+    TT_LOG(TT_LOG_WARN, "agent", "failed to watch the pods of this node", TT_F_ERR(err));
 }
 
 static void volume_changed(void *ctx, enum tt_informer_change change,
@@ -237,7 +237,7 @@ static void volume_changed(void *ctx, enum tt_informer_change change,
 static void volumes_trouble(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
-    TT_LOG(TT_LOG_WARN, "agent", "persistent volumes cannot be watched now", TT_F_ERR(err));
+    TT_LOG(TT_LOG_WARN, "agent", "failed to watch persistent volumes", TT_F_ERR(err));
 }
 
 static void tick_fired(struct tt_timer *timer)
@@ -455,7 +455,7 @@ static void loop_started(void *ctx)
     if (open_parts(agent, &agent->failure) != TT_OK) {
         tt_loop_stop(agent->loop);
     } else {
-        TT_LOG(TT_LOG_INFO, "agent", "the agent runs", TT_F_C("name", agent->options.name));
+        TT_LOG(TT_LOG_INFO, "agent", "agent started", TT_F_C("name", agent->options.name));
         tt_service_tell("READY=1");
     }
 }

@@ -69,7 +69,7 @@ static int add_endpoint(struct tt_endpoint *endpoints, uint32_t *count,
                         const struct tt_endpoint *endpoint, struct tt_err *err)
 {
     if (*count == TT_ENDPOINTS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "at most %d servers", TT_ENDPOINTS_MAX);
+        return TT_FAIL(err, TT_EBADREQUEST, "at most %d servers are allowed", TT_ENDPOINTS_MAX);
     }
     endpoints[(*count)++] = *endpoint;
     return TT_OK;
@@ -104,7 +104,7 @@ static int read_servers(struct agent_options *o, struct tt_err *err)
         r = tt_kubeconfig_load(o->kubeconfig, NULL, &config, err);
         if (r == TT_OK && config->path != NULL) {
             r = TT_FAIL(err, TT_EBADREQUEST,
-                        "an agent talks to the servers themselves, without a path");
+                        "the server URL must not have a path: an agent connects directly to the servers");
         }
         for (uint32_t i = 0; r == TT_OK && i < config->endpoint_count; i++) {
             r = add_endpoint(o->endpoint, &o->endpoint_count, &config->endpoint[i], err);
@@ -157,10 +157,10 @@ static int check(struct agent_options *o, struct tt_err *err)
                        o->name == NULL ? "name" : "data-dir");
     }
     if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--log-level: debug, info, warn or error");
+        return TT_FAIL(err, TT_EBADREQUEST, "--log-level must be debug, info, warn or error");
     }
     if (strcmp(o->pod_network, "tutti") != 0 && strcmp(o->pod_network, "runtime") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--pod-network: tutti or runtime");
+        return TT_FAIL(err, TT_EBADREQUEST, "--pod-network must be tutti or runtime");
     }
     int r = tt_host_port(o->listen, o->listen_host, sizeof o->listen_host, &o->listen_port, err);
     if (r != TT_OK) {
@@ -168,7 +168,7 @@ static int check(struct agent_options *o, struct tt_err *err)
     }
     const char *address = o->advertise != NULL ? o->advertise : o->listen_host;
     if (address[0] == '\0' || strlen(address) >= sizeof o->address) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--advertise: 1 to %zu characters",
+        return TT_FAIL(err, TT_EBADREQUEST, "--advertise must be 1 to %zu characters",
                        sizeof o->address - 1);
     }
     (void)snprintf(o->address, sizeof o->address, "%s", address);

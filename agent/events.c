@@ -71,7 +71,7 @@ static void written(void *ctx, int status, struct tt_str answer, const struct tt
     enum tt_event_outcome outcome = outcome_of(writing, status, err);
     (void)answer; /* unused */
     if (outcome == TT_EVENT_DROPPED) {
-        TT_LOG(TT_LOG_DEBUG, "events", "an Event is refused", TT_F_C("name", writing->event->name),
+        TT_LOG(TT_LOG_DEBUG, "events", "Event rejected", TT_F_C("name", writing->event->name),
                TT_F_ERR(err));
     }
     tt_event_book_settle(events->book, writing->event, outcome);

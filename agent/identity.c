@@ -59,7 +59,7 @@ static int save(const struct identity_files *files, struct tt_str answer, struct
     yyjson_mut_doc *doc = NULL;
     int r = tt_json_parse(arena, answer, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "the servers' answer");
+        return TT_WRAP(err, r, "invalid response from the server");
     }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     struct tt_str cert = tt_json_mut_get_str(root, "certificate");
@@ -68,7 +68,7 @@ static int save(const struct identity_files *files, struct tt_str answer, struct
     r = tt_pki_cert_info(cert, &info, err);
     if (r == TT_OK && (info.identity.role != files->role ||
                        strcmp(info.identity.name, files->name) != 0 || ca.len == 0)) {
-        r = TT_FAIL(err, TT_EPROTO, "the servers answered with a certificate for %s",
+        r = TT_FAIL(err, TT_EPROTO, "the server returned a certificate for %s",
                     info.identity.uri);
     }
     if (r == TT_OK && with_ca) {
@@ -198,8 +198,7 @@ int identity_join(const struct agent_options *options, struct tt_err *err)
     if (has_ended) {
         TT_LOG(
             TT_LOG_ERROR, "agent",
-            "the certificate has ended and --token-file got no new one: the pods of this node are "
-            "kept as they are; put a new token there and start again",
+            "the certificate has expired and --token-file failed to obtain a new one: the pods of this node are left unchanged; write a new token to that file and restart",
             TT_F_ERR(&cause));
         return TT_OK;
     }
@@ -243,15 +242,12 @@ static void say_join_again(const struct identity *identity, const char *why)
     TT_AUTO_FREE char *text = NULL;
     if (files->role == TT_IDENTITY_AGENT) {
         text = tt_xasprintf(
-            "%s, and no server talks to this node any more. Its pods are kept as they are. Remove "
-            "%s; then an administrator runs playbooks/site.yml --limit %s, or `tuttictl pki token "
-            "agent --name %s`, and this agent starts with that token (token-file in its options)",
+            "%s, so the servers reject this node. Its pods are left unchanged. Remove %s; then have an administrator run playbooks/site.yml --limit %s, or `tuttictl pki token agent --name %s`, and start this agent with that token (option token-file)",
             why, files->cert_path, files->name, files->name);
     } else {
         bool is_site = files->role == TT_IDENTITY_SITE;
-        text = tt_xasprintf("%s, and no server talks to it any more. What runs here goes on. An "
-                            "administrator %s makes a new one: tuttictl %s %s",
-                            why, is_site ? "of the other site" : "of this site",
+        text = tt_xasprintf("%s, so the servers reject it. Local workloads keep running. An administrator %s must issue a new one: tuttictl %s %s",
+                            why, is_site ? "of the hub" : "of this site",
                             is_site ? "site invite" : "pki issue user", files->name);
     }
     TT_LOG(TT_LOG_ERROR, "agent", text);
@@ -271,7 +267,7 @@ static void say_not_renewed(struct identity *identity, const struct tt_err *err)
     }
     (void)tt_time_format(identity->ends_ms, end);
     (void)snprintf(text, sizeof text,
-                   "the certificate is not renewed yet; it counts until %s, and it is tried again",
+                   "failed to renew the certificate, which is valid until %s; will retry",
                    end);
     TT_LOG(TT_LOG_WARN, "agent", text, TT_F_ERR(err));
 }
@@ -331,7 +327,7 @@ void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms
         char why[96];
         char end[TT_TIME_TEXT_SIZE];
         (void)tt_time_format(identity->ends_ms, end);
-        (void)snprintf(why, sizeof why, "%s certificate ended at %s",
+        (void)snprintf(why, sizeof why, "%s certificate expired at %s",
                        identity->files->role == TT_IDENTITY_AGENT ? "this node's" : "the", end);
         identity->next_try_ms = mono_ms + REMIND_MS;
         say_join_again(identity, why);

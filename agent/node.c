@@ -183,10 +183,10 @@ static void write_conditions(const struct node *node, struct tt_json_writer *jso
     write_condition(node, json, "DiskPressure", false, "AgentHasNoDiskPressure",
                     "The agent has enough disk space.");
     write_condition(node, json, "PIDPressure", false, "AgentHasSufficientPID",
-                    "The agent has enough process ids.");
+                    "The agent has enough process IDs.");
     write_condition(node, json, "Ready", node->runtime_ready,
                     node->runtime_ready ? "AgentReady" : "ContainerRuntimeNotReady",
-                    node->runtime_ready ? "The agent and its container runtime work."
+                    node->runtime_ready ? "The agent and its container runtime are ready."
                                         : node->runtime_reason);
     tt_json_array_end(json);
 }
@@ -293,10 +293,10 @@ static void created(void *ctx, int status, struct tt_str answer, const struct tt
     if (err == NULL || status == 409) {
         node->is_present = true;
         node->is_stale = true;
-        TT_LOG(TT_LOG_INFO, "node", err == NULL ? "the node is registered" : "the node is known",
+        TT_LOG(TT_LOG_INFO, "node", err == NULL ? "the node is registered" : "the node is already registered",
                TT_F_C("name", node->config.name));
     } else if (!node->is_closing) {
-        TT_LOG(TT_LOG_WARN, "node", "the node cannot be registered yet", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "node", "failed to register the node; will retry", TT_F_ERR(err));
     }
     free_when_done(node);
 }
@@ -311,7 +311,7 @@ static void create(struct node *node)
                                     .body = tt_buf_view(&body),
                                     .done = created,
                                     .ctx = node};
-    node->is_creating = send_request(node, &request, "the node cannot be registered");
+    node->is_creating = send_request(node, &request, "failed to register the node");
 }
 
 static void status_written(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
@@ -322,7 +322,7 @@ static void status_written(void *ctx, int status, struct tt_str answer, const st
     if (err != NULL && !node->is_closing) {
         node->is_stale = true;
         node->is_present = status != 404;
-        TT_LOG(TT_LOG_WARN, "node", "the node's status cannot be written yet", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "node", "failed to update the node status; will retry", TT_F_ERR(err));
     }
     free_when_done(node);
 }
@@ -340,7 +340,7 @@ static void write_now(struct node *node)
                                     .content_type = REQUEST_MERGE_PATCH,
                                     .done = status_written,
                                     .ctx = node};
-    node->is_writing = send_request(node, &request, "the node's status cannot be written");
+    node->is_writing = send_request(node, &request, "failed to update the node status");
     if (node->is_writing) {
         node->is_stale = false;
         node->written_ms = now_ms(node);
@@ -363,7 +363,7 @@ static void send_lease(struct node *node, bool create_it)
                                     .timeout_ms = RENEW_TIMEOUT_MS,
                                     .done = renewed,
                                     .ctx = node};
-    node->is_renewing = send_request(node, &request, "the lease cannot be renewed");
+    node->is_renewing = send_request(node, &request, "failed to renew the node lease");
 }
 
 static void renewed(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
@@ -374,7 +374,7 @@ static void renewed(void *ctx, int status, struct tt_str answer, const struct tt
     if (err != NULL && status == 404 && !node->is_closing) {
         send_lease(node, true);
     } else if (err != NULL && status != 409 && !node->is_closing) {
-        TT_LOG(TT_LOG_WARN, "node", "the lease cannot be renewed yet", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "node", "failed to renew the node lease; will retry", TT_F_ERR(err));
     }
     free_when_done(node);
 }
@@ -450,8 +450,8 @@ void node_runtime_condition(struct node *node, bool ready, const char *reason, c
         if (node->uid[0] != '\0') {
             events_node(node->config.events, node->uid, ready ? EVENTS_NORMAL : EVENTS_WARNING,
                         ready ? "NodeReady" : "NodeNotReady",
-                        ready ? "The container runtime answers again."
-                              : "The container runtime does not answer.");
+                        ready ? "The container runtime is ready."
+                              : "The container runtime is not responding.");
         }
     }
     node->runtime_ready = ready;
@@ -476,7 +476,7 @@ struct node *node_new(const struct node_config *config)
     read_line("/etc/machine-id", "", node->machine_id, sizeof node->machine_id);
     read_line("/proc/sys/kernel/random/boot_id", "", node->boot_id, sizeof node->boot_id);
     (void)snprintf(node->runtime_reason, sizeof node->runtime_reason,
-                   "The container runtime has not answered yet.");
+                   "The container runtime has not responded yet.");
     node->ready_since_ms = wall_ms(node);
     tt_timer_init(&node->tick, config->loop, tick_fired);
     tt_timer_start(&node->tick, 1, 0);
@@ -488,7 +488,7 @@ struct node *node_new(const struct node_config *config)
                                              .changed = node_changed,
                                              .ctx = node};
     if (tt_informer_new(&watch, &node->watch, &err) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "node", "the own node cannot be watched", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_ERROR, "node", "failed to watch this node's Node object", TT_F_ERR(&err));
     }
     return node;
 }

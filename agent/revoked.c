@@ -44,7 +44,7 @@ static int read_identity(struct tt_arena *arena, yyjson_val *entry, struct list 
     int r = tt_revocation_id_parse(tt_json_get_str(entry, "identity"), "x", id, err);
     char *copy = r == TT_OK ? tt_arena_strndup(arena, id, strlen(id)) : NULL;
     if (r == TT_OK && copy == NULL) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "the list of who is revoked is too long");
+        r = TT_FAIL(err, TT_ETOOLARGE, "the revocation list is too long");
     }
     if (r == TT_OK) {
         list->items[list->count++] = (struct tt_revocation){
@@ -67,7 +67,7 @@ static int read_list(struct tt_arena *arena, yyjson_val *root, struct list *list
     *list = (struct list){.items = tt_arena_alloc(arena, (count + 1) * sizeof *list->items),
                           .store_id = tt_json_get_str(root, "storeId")};
     if (list->items == NULL || !yyjson_is_arr(serials) || !yyjson_is_arr(identities)) {
-        return TT_FAIL(err, TT_EPROTO, "this is no list of who is revoked");
+        return TT_FAIL(err, TT_EPROTO, "malformed revocation list");
     }
     yyjson_arr_foreach(serials, index, max, entry)
     {
@@ -97,7 +97,7 @@ static int take_over(struct revoked *revoked, struct tt_str text, bool *ret_chan
     struct tt_str store_id = tt_json_get_str(root, "storeId");
     int64_t revision = tt_json_get_i64(root, "revision", 0);
     if (store_id.len == 0 || store_id.len >= sizeof revoked->store_id || revision <= 0) {
-        return TT_FAIL(err, TT_EPROTO, "the answer names no store and revision");
+        return TT_FAIL(err, TT_EPROTO, "the revocation list has no store ID or revision");
     }
     *ret_changed = !yyjson_get_bool(yyjson_obj_get(root, "unchanged"));
     bool same_store = tt_str_eq_c(store_id, revoked->store_id);
@@ -141,8 +141,7 @@ static void told(void *ctx, int status, struct tt_str answer, const struct tt_er
     }
     if (err != NULL && err->code != TT_ECANCELED && !revoked->is_silent) {
         TT_LOG(TT_LOG_WARN, "agent",
-               "the servers do not say who is revoked: what is known counts on, new revocations do "
-               "not reach this node's port until they do",
+               "failed to fetch the revocation list: the last known list remains in effect, and this node's port does not enforce new revocations",
                TT_F_ERR(err));
     }
     revoked->is_silent = err != NULL;
@@ -160,8 +159,7 @@ void revoked_joined(const char *root, const char *store_id)
         !tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "storeId"), store_id) &&
         (unlink(path) != 0 || tt_dir_sync(root, NULL) != TT_OK)) {
         TT_LOG(TT_LOG_WARN, "agent",
-               "the list of who was revoked in a former cluster cannot be removed: remove it, or "
-               "servers of this one may be refused",
+               "failed to remove the revocation list of a previous cluster: remove it, or this cluster's servers may be rejected",
                TT_F_C("path", path));
     }
 }
@@ -187,8 +185,7 @@ void revoked_init(struct revoked *revoked, struct tt_api_client *client,
     }
     if (r != TT_OK) {
         TT_LOG(TT_LOG_WARN, "agent",
-               "the file of who is revoked cannot be read: this node's port lets nobody in until a "
-               "server answers",
+               "failed to read the revocation list file: this node's port rejects all clients until a server responds",
                TT_F_C("path", path), TT_F_ERR(&err));
     }
 }
@@ -212,6 +209,6 @@ void revoked_tick(struct revoked *revoked, uint64_t mono_ms)
         .method = "GET", .path = tt_str(path, (size_t)size), .done = told, .ctx = revoked};
     revoked->is_asking = request_send(revoked->client, &request, &err) == TT_OK;
     if (!revoked->is_asking) {
-        TT_LOG(TT_LOG_WARN, "agent", "the servers cannot be asked who is revoked", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "agent", "failed to request the revocation list", TT_F_ERR(&err));
     }
 }

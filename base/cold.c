@@ -118,7 +118,7 @@ static int open_file(struct tt_cold *cold, struct tt_err *err)
     }
     cold->fd = open(cold->path, O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (cold->fd < 0 || unlink(cold->path) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "make %s", cold->path);
+        return TT_FAIL_ERRNO(err, errno, "create %s", cold->path);
     }
     return TT_OK;
 }
@@ -129,12 +129,12 @@ static int check_room(const struct tt_cold *cold, struct tt_err *err)
 {
     struct statvfs fs;
     if (fstatvfs(cold->fd, &fs) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "ask for the room of %s", cold->path);
+        return TT_FAIL_ERRNO(err, errno, "get the free disk space for %s", cold->path);
     }
     uint64_t room = (uint64_t)fs.f_bavail * fs.f_frsize;
     uint64_t size = atomic_load(&cold->size);
     return room < EXTENT_SIZE + size || room - EXTENT_SIZE - size < cold->disk_spare
-               ? TT_FAIL(err, TT_ENOSPACE, "%s has %llu MiB, and its disk %llu MiB left",
+               ? TT_FAIL(err, TT_ENOSPACE, "%s uses %llu MiB and its disk has only %llu MiB free",
                          cold->path, (unsigned long long)(size >> 20),
                          (unsigned long long)(room >> 20))
                : TT_OK;
@@ -256,9 +256,9 @@ static void note_result(struct tt_cold *cold, int r, const struct tt_err *err)
 {
     uint64_t before_ms = atomic_exchange(&cold->retry_ms, r == TT_OK ? 0 : now_ms() + RETRY_MS);
     if (r != TT_OK && before_ms == 0) {
-        TT_LOG(TT_LOG_WARN, "cold", "what is hardly read stays in memory for now", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "cold", "cannot write to cold storage; keeping cold data in memory", TT_F_ERR(err));
     } else if (r == TT_OK && before_ms != 0) {
-        TT_LOG(TT_LOG_INFO, "cold", "what is hardly read goes to the disk again");
+        TT_LOG(TT_LOG_INFO, "cold", "writes to cold storage resumed");
     }
 }
 

@@ -57,32 +57,31 @@ static const char *host_fault(const char *host, bool bracketed)
     bool colon = strchr(host, ':') != NULL;
     if (bracketed || (colon && host[strspn(host, "0123456789abcdefABCDEF:.")] == '\0')) {
         bool valid = inet_pton(AF_INET6, host, &v6) == 1;
-        const char *fault = valid && !bracketed ? "an IPv6 address stands in brackets" : NULL;
+        const char *fault = valid && !bracketed ? "an IPv6 address must be in brackets" : NULL;
         if (!valid) {
-            return "that is no IPv6 address";
+            return "invalid IPv6 address";
         }
-        return IN6_IS_ADDR_UNSPECIFIED(&v6) ? "that is every address of a machine" : fault;
+        return IN6_IS_ADDR_UNSPECIFIED(&v6) ? "the host is the wildcard address" : fault;
     }
     if (host[strspn(host, "0123456789.")] == '\0') {
         if (inet_pton(AF_INET, host, &v4) != 1) {
-            return "that is no IPv4 address";
+            return "invalid IPv4 address";
         }
-        return v4.s_addr == INADDR_ANY ? "that is every address of a machine" : NULL;
+        return v4.s_addr == INADDR_ANY ? "the host is the wildcard address" : NULL;
     }
-    return is_host_name(tt_str_c(host)) ? NULL : "that is no name of a host";
+    return is_host_name(tt_str_c(host)) ? NULL : "invalid host name";
 }
 
 int tt_host_port_check(const char *text, struct tt_err *err)
 {
     char host[HOST_SIZE];
     uint16_t port = 0;
-    const char *fault = "it is not a host and a port from 1 to 65535";
+    const char *fault = "expected a host and a port from 1 to 65535";
     if (tt_host_port(text, host, sizeof host, &port, NULL) == TT_OK && port > 0) {
         fault = host_fault(host, text[0] == '[');
     }
     return fault == NULL ? TT_OK
                          : TT_FAIL(err, TT_EBADREQUEST,
-                                   "\"%s\" is no address to reach a server at: %s; give HOST:PORT, "
-                                   "such as 10.0.0.4:7443 or [fd00::4]:7443",
+                                   "\"%s\" is not a valid server address: %s; use HOST:PORT, such as 10.0.0.4:7443 or [fd00::4]:7443",
                                    text, fault);
 }

@@ -52,7 +52,7 @@ static int set_value(const struct tt_option *option, const char *value, struct t
     if (option->kind == TT_OPTION_LIST) {
         struct tt_option_values *values = option->target;
         if (values->count == TT_OPTION_VALUES_MAX) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--%s: at most %d times", option->name,
+            return TT_FAIL(err, TT_EBADREQUEST, "--%s can be specified at most %d times", option->name,
                            TT_OPTION_VALUES_MAX);
         }
         values->items[values->count++] = value;
@@ -89,7 +89,7 @@ static int look_up(const struct tt_option *options, size_t count, const char *ar
         option = rest.len == 2 || attached ? option : NULL;
     }
     if (option == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "unknown option \"%s\": --help lists all", arg);
+        return TT_FAIL(err, TT_EBADREQUEST, "unknown option \"%s\": see --help", arg);
     }
     *ret_option = option;
     return TT_OK;
@@ -99,7 +99,7 @@ static int set_flag(const struct tt_option *option, const char *value, struct tt
 {
     bool is_true = value == NULL || strcmp(value, "true") == 0;
     if (!is_true && strcmp(value, "false") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--%s takes no value but true or false", option->name);
+        return TT_FAIL(err, TT_EBADREQUEST, "--%s must be true or false", option->name);
     }
     *(bool *)option->target = is_true;
     return TT_OK;
@@ -134,7 +134,7 @@ int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, con
             continue;
         }
         if (value == NULL && i + 1 == argc) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--%s needs a value (%s)", option->name,
+            return TT_FAIL(err, TT_EBADREQUEST, "--%s requires a value (%s)", option->name,
                            option->metavar);
         }
         r = set_value(option, value != NULL ? value : argv[++i], err);
@@ -163,12 +163,12 @@ static int read_line(const struct tt_option_set *set, char *line, uint64_t *seen
     value = tt_str_trim(value); /* still NUL-terminated: the line was already trimmed */
     const struct tt_option *option = find_long(set->options, set->count, name);
     if (option == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "no option \"%.*s\" may stand in a file",
+        return TT_FAIL(err, TT_EBADREQUEST, "option \"%.*s\" is not allowed in a configuration file",
                        TT_STR_ARG(name));
     }
     uint64_t bit = 1ULL << (option - set->options);
     if ((*seen & bit) != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "%s stands there twice", option->name);
+        return TT_FAIL(err, TT_EBADREQUEST, "%s is specified twice", option->name);
     }
     *seen |= bit;
     return option->kind == TT_OPTION_FLAG ? set_flag(option, value.ptr, err)
@@ -202,7 +202,7 @@ static int read_file(const struct tt_option_set *set, struct tt_option_file *fil
 {
     int r = tt_file_read(file->path, TT_OPTION_FILE_SIZE_MAX, &file->text, err);
     if (r == TT_OK && file->text.len > 0 && memchr(file->text.ptr, '\0', file->text.len) != NULL) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "this is no text");
+        r = TT_FAIL(err, TT_EBADREQUEST, "not a text file");
     }
     if (r == TT_OK && file->text.len > 0) {
         r = read_lines(set, &file->text, err);

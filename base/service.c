@@ -15,7 +15,7 @@ static int send_state(const char *socket_path, const char *state, struct tt_err 
     size_t size = strlen(socket_path);
     bool is_abstract = socket_path[0] == '@';
     if ((socket_path[0] != '/' && !is_abstract) || size >= sizeof address.sun_path) {
-        return TT_FAIL(err, TT_EBADREQUEST, "this is no path of a socket");
+        return TT_FAIL(err, TT_EBADREQUEST, "NOTIFY_SOCKET is not a valid socket path");
     }
     memcpy(address.sun_path, socket_path, size);
     if (is_abstract) {
@@ -39,6 +39,6 @@ void tt_service_tell(const char *state)
     const char *socket_path = getenv("NOTIFY_SOCKET");
     tt_err_init(&err);
     if (socket_path != NULL && send_state(socket_path, state, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "service", "the service manager was not told", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "service", "cannot notify the service manager", TT_F_ERR(&err));
     }
 }

@@ -46,7 +46,7 @@ static void run_item(struct tt_msg *msg)
     work->work(work);
     /* Without `done`, the item may already be freed. */
     if (done && tt_mailbox_post_answer(reply, msg) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "work", "reply mailbox closed before its answer");
+        TT_LOG(TT_LOG_ERROR, "work", "reply mailbox closed before the response arrived");
     }
 }
 

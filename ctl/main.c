@@ -15,7 +15,7 @@ static void usage(void)
 {
     ctl_print("tuttictl controls a tutti cluster.\n");
     ctl_commands_print(stdout);
-    ctl_print("\n" HELP_HINT "Exit codes are listed in docs/guides/tuttictl.md.\n");
+    ctl_print("\n" HELP_HINT "Exit codes are listed in docs/reference/exit-codes.md.\n");
 }
 
 /* Handles a command group without a valid subcommand: "pki", "pki --help" or "pki nonsense". */
@@ -24,7 +24,7 @@ static int run_family(int argc, char **argv, struct tt_err *err)
     bool is_help = argc < 2 || strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0;
     if (!is_help) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "unknown command \"%s %s\"; tuttictl %s --help lists them", argv[0], argv[1],
+                       "unknown command \"%s %s\"; run \"tuttictl %s --help\" for usage", argv[0], argv[1],
                        argv[0]);
     }
     ctl_print("Usage: tuttictl %s COMMAND …\n\n", argv[0]);
@@ -52,8 +52,7 @@ static int leading(int argc, char **argv, struct tt_err *err)
         bool is_attached = next == '=' || (size == 2 && next != '\0');
         if (size == 0 || (next != '\0' && !is_attached)) {
             return TT_FAIL(err, TT_EBADREQUEST,
-                           "unknown option \"%s\" before the command: only those of the "
-                           "connection may stand there",
+                           "unknown option \"%s\": only connection options may precede the command",
                            argv[count]);
         }
         count += is_attached ? 1 : 2;
@@ -81,8 +80,8 @@ static int run(int argc, char **argv, int leading_count, struct tt_err *err)
     }
     if (command == NULL) {
         bool is_missing = leading_count >= argc;
-        return TT_FAIL(err, TT_EBADREQUEST, "%s \"%s\"; tuttictl --help lists all",
-                       is_missing ? "no command behind" : "unknown command",
+        return TT_FAIL(err, TT_EBADREQUEST, "%s \"%s\"; run \"tuttictl --help\" for usage",
+                       is_missing ? "missing command after" : "unknown command",
                        is_missing ? argv[argc - 1] : argv[leading_count]);
     }
     /* Move the leading options after the command's name. */

@@ -36,10 +36,10 @@ struct tt_replica {
 };
 
 _Static_assert(1 + PEER_PIECES_MAX <= (int)TT_TRANSPORT_PARTS_MAX,
-               "a frame is a head and its pieces");
+               "a frame is a header and its payloads");
 _Static_assert(PEER_FRAME_SIZE_MAX <= (int)TT_TRANSPORT_FRAME_SIZE_MAX, "every frame can be sent");
 _Static_assert(PEER_COMMANDS_MAX <= PEER_PIECES_MAX && PEER_ENTRIES_MAX <= PEER_PIECES_MAX,
-               "each has a piece");
+               "each has a payload");
 
 /* The core's environment. */
 
@@ -80,9 +80,7 @@ static void env_removed(void *ctx, uint64_t index)
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECONFLICT,
-                  "this server was removed from the cluster, whose configuration at index %llu is "
-                  "without it: stop it; to let it in again, empty %s, get it a new certificate, "
-                  "add it anew and start it with --join (docs/ops/joining.md)",
+                  "this server was removed from the cluster (configuration at index %llu): stop it; to rejoin, empty %s, issue a new certificate, add the server again and start it with --join (docs/ops/joining.md)",
                   (unsigned long long)index, replica->core.config.data_dir);
     TT_LOG(TT_LOG_ERROR, "raft", "removed", TT_F_ERR(&err));
     replica->removed = true;
@@ -154,9 +152,7 @@ static void transport_disowned(void *ctx, uint64_t peer_id)
     tt_err_init(&err);
     (void)TT_FAIL(
         &err, TT_ECONFLICT,
-        "member %llu knows member %llu, this server, by another data directory: what was in "
-        "that one is lost; remove %s from the cluster, empty its directory and add it "
-        "anew (docs/ops/recovery.md)",
+        "member %llu knows this server (member %llu) by another data directory, whose data is lost: remove %s from the cluster, empty its directory and add it again (docs/ops/recovery.md)",
         (unsigned long long)peer_id, (unsigned long long)replica->core.identity.member_id,
         replica->core.config.name);
     env_fault(replica, &err);
@@ -165,7 +161,7 @@ static void transport_disowned(void *ctx, uint64_t peer_id)
 static void transport_removed(void *ctx, uint64_t peer_id, uint64_t index)
 {
     struct tt_replica *replica = ctx;
-    TT_LOG(TT_LOG_INFO, "raft", "a peer says that this server was removed",
+    TT_LOG(TT_LOG_INFO, "raft", "a peer reports that this server was removed",
            TT_F_U64("peer", peer_id), TT_F_U64("index", index));
     if (!replica->core.stopping) {
         tt_node_hear_removed(replica->core.node, index);

@@ -169,7 +169,7 @@ static void io_leading(void *ctx, uint64_t term)
     if (term == core->leading_term) {
         return;
     }
-    TT_LOG(TT_LOG_INFO, "raft", term != 0 ? "leading" : "not leading any more",
+    TT_LOG(TT_LOG_INFO, "raft", term != 0 ? "leading" : "no longer leading",
            TT_F_U64("term", term != 0 ? term : core->leading_term));
     struct tt_list *head = &core->leadership_listeners;
     for (struct tt_list *link = head->next; link != head; link = link->next) {
@@ -399,7 +399,7 @@ static void note_leader(struct replica_core *core)
 {
     uint64_t now_ms = tt_clock_ms(core->config.clock);
     if (core->told.leader_id != 0 && core->is_leaderless) {
-        TT_LOG(TT_LOG_INFO, "raft", "a server leads again", TT_F_U64("peer", core->told.leader_id));
+        TT_LOG(TT_LOG_INFO, "raft", "the cluster has a leader again", TT_F_U64("peer", core->told.leader_id));
     }
     if (core->told.leader_id != 0 || core->leader_ms == 0) {
         core->leader_ms = now_ms;
@@ -407,8 +407,7 @@ static void note_leader(struct replica_core *core)
     } else if (!core->is_leaderless && now_ms - core->leader_ms >= LEADERLESS_MS) {
         core->is_leaderless = true;
         TT_LOG(TT_LOG_WARN, "raft",
-               "no server leads, so nothing can be written: a majority of them must run and reach "
-               "each other (tuttictl doctor; lost for good: docs/ops/recovery.md)");
+               "no leader, so writes fail: a quorum of servers must be running and able to reach each other (run tuttictl doctor; if they are permanently lost, see docs/ops/recovery.md)");
     }
 }
 

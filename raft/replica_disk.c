@@ -16,8 +16,7 @@ static int bootstrap(struct replica_core *core, struct tt_err *err)
     const struct tt_replica_config *config = &core->config;
     if (config->member_id == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s is empty: start a first cluster with --bootstrap or enter one with "
-                       "--join",
+                       "%s is empty: create a cluster with --bootstrap or join one with --join",
                        config->data_dir);
     }
     struct tt_datadir_bootstrap bootstrap = {.identity.member_id = config->member_id,
@@ -43,7 +42,7 @@ static int bootstrap(struct replica_core *core, struct tt_err *err)
         r = tt_datadir_bootstrap(core->datadir, &bootstrap, err);
     }
     tt_bytes_unref(first.payload);
-    return r != TT_OK ? TT_WRAP(err, r, "make a new member in %s", config->data_dir) : TT_OK;
+    return r != TT_OK ? TT_WRAP(err, r, "create a member in %s", config->data_dir) : TT_OK;
 }
 
 static int feed_store(struct replica_core *core, struct tt_snapshot_file *file, struct tt_err *err)
@@ -75,7 +74,7 @@ static int load_snapshot(struct replica_core *core, const struct tt_wal_snapshot
     int r = tt_snapshot_file_open(core->env.disk, tt_datadir_snapshot_dir(core->datadir),
                                   named->index, named->term, &file, err);
     if (r == TT_ENOTFOUND) {
-        return TT_FAIL(err, TT_ECORRUPT, "the log names snapshot %llu, but its file is not there",
+        return TT_FAIL(err, TT_ECORRUPT, "the log refers to snapshot %llu, but its file is missing",
                        (unsigned long long)named->index);
     }
     if (r != TT_OK) {
@@ -109,12 +108,11 @@ static int quarantine(struct replica_core *core, struct tt_err *err)
     (void)tt_err_format(err, reason, sizeof reason);
     tt_wal_free(TT_TAKE(core->wal));
     if (tt_datadir_quarantine(core->datadir, reason, &path, &why) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "raft", "the damaged member could not be put into quarantine",
+        TT_LOG(TT_LOG_ERROR, "raft", "cannot quarantine the corrupt member",
                TT_F_ERR(&why));
     }
     int r = TT_WRAP(err, TT_ECORRUPT,
-                    "this member's data is damaged and was kept in %s; remove the member from "
-                    "the cluster and let the server join again (docs/ops/recovery.md)",
+                    "this member's data is corrupt and was preserved in %s; remove the member from the cluster and rejoin the server (docs/ops/recovery.md)",
                     path != NULL ? path : core->config.data_dir);
     tt_free(path);
     return r;
@@ -153,7 +151,7 @@ static int open_member(struct replica_core *core, struct tt_err *err)
         return r;
     }
     if (recovered.verdict == TT_WAL_TORN_TAIL) {
-        TT_LOG(TT_LOG_WARN, "raft", "an incomplete write at the log's end was dropped",
+        TT_LOG(TT_LOG_WARN, "raft", "dropped an incomplete write at the end of the log",
                TT_F_C("reason", recovered.reason));
     }
     const struct tt_snapshot_name recorded = {.index = recovered.snapshot.index,

@@ -15,7 +15,7 @@ static void marks_work(struct tt_work *work)
     core->marks.code = tt_marks_save(core->env.disk, tt_datadir_member_dir(core->datadir),
                                      core->identity.cluster_id, &core->marks.writing, &err);
     if (core->marks.code != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "raft", "how far the others are could not be written down",
+        TT_LOG(TT_LOG_WARN, "raft", "cannot persist the other members' watermarks",
                TT_F_ERR(&err));
     }
 }

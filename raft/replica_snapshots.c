@@ -164,7 +164,7 @@ static int write_file(struct job *job)
             r = tt_snapshot_file_append(file, tt_buf_view(&piece), &job->err);
         }
         if (r == TT_OK && pace != NULL && !tt_pace_rest(pace, tt_clock_thread_ns() - begin_ns)) {
-            r = TT_FAIL(&job->err, TT_ECANCELED, "the server stops");
+            r = TT_FAIL(&job->err, TT_ECANCELED, "the server is stopping");
         }
     }
     struct tt_snapshot_handle handle;
@@ -231,7 +231,7 @@ static int read_piece(struct job *job)
         i++;
     }
     if (i == count) {
-        return TT_FAIL(&job->err, TT_ENOTFOUND, "snapshot %llu is gone",
+        return TT_FAIL(&job->err, TT_ENOTFOUND, "snapshot %llu no longer exists",
                        (unsigned long long)job->meta.index);
     }
     TT_AUTO(tt_snapshot_file) file = NULL;
@@ -294,7 +294,7 @@ static int stage_piece(struct job *job)
     }
     if (stage->receiver == NULL ||
         tt_snapshot_file_receiver_offset(stage->receiver) != job->offset) {
-        return TT_FAIL(&job->err, TT_EPROTO, "a snapshot piece came out of order");
+        return TT_FAIL(&job->err, TT_EPROTO, "a snapshot chunk arrived out of order");
     }
     int r = tt_snapshot_file_receiver_append(
         stage->receiver, tt_str((const char *)job->piece->ptr, job->piece->size), &job->err);

@@ -11,7 +11,7 @@ static void hand_over_done(struct tt_change_op *op)
     struct replica_core *core = TT_CONTAINER_OF(op, struct replica_core, hand_over);
     core->hand_over_out = false;
     if (op->code != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "raft", "leadership could not be handed over", TT_F_ERR(&op->err));
+        TT_LOG(TT_LOG_WARN, "raft", "leadership transfer failed", TT_F_ERR(&op->err));
     }
 }
 
@@ -27,7 +27,7 @@ void replica_space_look(struct replica_core *core)
     if (successor == 0 || core->hand_over_out || now_ms < core->hand_over_ms) {
         return;
     }
-    TT_LOG(TT_LOG_WARN, "raft", "the disk is nearly full: a server with more room is to lead",
+    TT_LOG(TT_LOG_WARN, "raft", "the disk is nearly full: transferring leadership to a server with more space",
            TT_F_U64("free_bytes", free_bytes), TT_F_U64("peer", successor));
     core->hand_over_out = true;
     core->hand_over_ms = now_ms + HAND_OVER_MS;

@@ -38,7 +38,7 @@ void server_authority_read(struct tt_cell *cell, const char *path)
     struct tt_err err;
     tt_err_init(&err);
     if (tt_file_read(path, sizeof now->text, &text, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "server", "the authority's certificates cannot be told to namespaces",
+        TT_LOG(TT_LOG_WARN, "server", "cannot read the CA bundle to publish it to namespaces",
                TT_F_ERR(&err));
         return;
     }

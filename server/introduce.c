@@ -18,7 +18,7 @@ static void run(struct tt_work *work)
     introduction->answer.member_count = 0;
     if (join_ask(introduction->options, ASK_MS, &introduction->answer, &err) != TT_OK) {
         introduction->answer.member_count = 0;
-        TT_LOG(TT_LOG_INFO, "server", "no leader, and nobody to ask for the members",
+        TT_LOG(TT_LOG_INFO, "server", "no leader, and cannot fetch the members from the --join addresses",
                TT_F_ERR(&err));
     }
 }

@@ -18,7 +18,7 @@ static int client_config(const struct server_options *options, struct tt_kubecon
     struct tt_str urls = tt_str_c(options->join);
     struct tt_str first;
     if (!tt_str_cut(&urls, ',', &first)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--join: give https://HOST:PORT of a server");
+        return TT_FAIL(err, TT_EBADREQUEST, "--join: expected the https://HOST:PORT URL of a server");
     }
     tt_buf_printf(&text,
                   "{\"apiVersion\": \"v1\", \"kind\": \"Config\", \"current-context\": \"j\", "
@@ -75,12 +75,11 @@ static int read_answer(const struct server_options *options, yyjson_val *root,
         }
     }
     if (answer.cluster_id[0] == 0 || answer.member_count == 0) {
-        return TT_FAIL(err, TT_EPROTO, "the answer names no cluster or no members");
+        return TT_FAIL(err, TT_EPROTO, "the response has no cluster ID or no members");
     }
     if (answer.member_id == 0) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "the cluster has no member named %s yet: first run `tuttictl cluster add %s "
-                       "--peer-address %s`",
+                       "the cluster has no member named %s: first run \"tuttictl cluster add %s --peer-address %s\"",
                        options->name, options->name, options->peer_listen);
     }
     *ret = answer;
@@ -98,7 +97,7 @@ static int ask(const struct server_options *options, const struct tt_kubeconfig 
         r = tt_api_blocking_call(client, "GET", TT_STR("/tutti/v1/cluster"), TT_STR_NONE,
                                  ret_result, err);
     }
-    return r != TT_OK ? TT_WRAP(err, r, "ask %s for its members", options->join) : TT_OK;
+    return r != TT_OK ? TT_WRAP(err, r, "fetch the members from %s", options->join) : TT_OK;
 }
 
 int join_ask(const struct server_options *options, uint64_t timeout_ms,

@@ -22,7 +22,7 @@ static int read_secret(const char *path, size_t size_max, struct tt_secret **ret
     struct tt_buf text;
     struct stat st;
     if (stat(path, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "%s must be readable by its owner only", path);
+        return TT_FAIL(err, TT_EFORBIDDEN, "%s must be accessible only by its owner", path);
     }
     int r = tt_file_read(path, size_max, &text, err);
     if (r == TT_OK) {
@@ -50,8 +50,7 @@ static int find_salt(const struct server_options *options, char *ret_path, size_
     }
     if (options->initial_count != 1 || tt_path_exists(member)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "there is no salt in %s: put the cluster's there (tuttictl pki init makes "
-                       "seal.salt); another one would be another key",
+                       "salt file %s not found: copy the cluster's seal.salt (from \"tuttictl pki init\"); a new salt would derive a different key",
                        ret_path);
     }
     int r = tt_dir_make(options->data_dir, 0700, err);

@@ -97,7 +97,7 @@ static int run_server(int argc, char **argv)
     server_free(server);
     server_options_fini(&options);
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "server", "the server cannot run", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_ERROR, "server", "server failed", TT_F_ERR(&err));
         return report("server", &err);
     }
     return 0;

@@ -65,7 +65,7 @@ static int parse(struct recovery *recovery, int argc, char **argv, struct tt_err
         return TT_OK;
     }
     if (r == TT_OK && (recovery->data_dir == NULL || word_count > 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--data-dir is required (--help)");
+        return TT_FAIL(err, TT_EBADREQUEST, "--data-dir is required; see --help");
     }
     return r;
 }
@@ -78,8 +78,7 @@ static int read_snapshot_config(struct recovery *recovery, struct tt_err *err)
     const struct tt_wal_snapshot *named = &recovery->log.snapshot;
     if (named->index == 0) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "the log holds no configuration: this server never "
-                       "belonged to a cluster");
+                       "the log has no configuration: this server never belonged to a cluster");
     }
     int r = tt_snapshot_file_open(tt_disk_system(), tt_datadir_snapshot_dir(recovery->datadir),
                                   named->index, named->term, &file, err);
@@ -134,7 +133,7 @@ static int open_all(struct recovery *recovery, struct tt_err *err)
 {
     int r = tt_datadir_open(tt_disk_system(), recovery->data_dir, true, &recovery->datadir, err);
     if (r == TT_OK && !tt_datadir_has_member(recovery->datadir)) {
-        r = TT_FAIL(err, TT_ENOTFOUND, "%s holds no member", recovery->data_dir);
+        r = TT_FAIL(err, TT_ENOTFOUND, "%s is not the data directory of a member", recovery->data_dir);
     }
     if (r == TT_OK) {
         r = tt_datadir_identity(recovery->datadir, &recovery->identity, err);
@@ -195,7 +194,7 @@ static int change(struct recovery *recovery, struct tt_err *err)
     const struct tt_member *self = tt_membership_get(&recovery->last, recovery->identity.member_id);
     if (self == NULL || self->role == TT_ROLE_SPARE) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s was no voter of its cluster: recover the voter whose log goes furthest",
+                       "%s was not a voter: recover the voter with the most up-to-date log",
                        recovery->identity.name);
     }
     struct tt_member survivor = *self;
@@ -213,7 +212,7 @@ static int change(struct recovery *recovery, struct tt_err *err)
     if (r == TT_OK) {
         r = append_config(recovery, &survivor, err);
     }
-    return r != TT_OK ? TT_WRAP(err, r, "not finished: run it again") : TT_OK;
+    return r != TT_OK ? TT_WRAP(err, r, "recovery is incomplete; run the command again") : TT_OK;
 }
 
 static void print_state(const struct recovery *recovery)
@@ -244,9 +243,9 @@ int offline_recover(int argc, char **argv, struct tt_err *err)
         r = change(&recovery, err);
     }
     if (r == TT_OK && !recovery.show) {
-        (void)printf("%s is the only server of the new cluster %s now\n"
-                     "next: start it as before; remove the data directories of the others and "
-                     "add them\nas new members (tuttictl cluster add, tuttid server --join)\n",
+        (void)printf("%s is now the only server of the new cluster %s\n"
+"next: start it as before; delete the data directories of the other servers and\n"
+"add them as new members (tuttictl cluster add, tuttid server --join)\n",
                      recovery.identity.name, recovery.identity.cluster_id);
     }
     tt_wal_free(recovery.wal);

@@ -60,16 +60,14 @@ int server_renew_if_due(const struct server_options *options,
     }
     if (tt_tls_context_is_revoked(basis->tls, &info.identity)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is revoked. To keep this server: `tuttictl pki token server --name %s`, "
-                       "then `tuttictl pki join` here, in the place of %s",
+                       "%s is revoked; to keep this server, run \"tuttictl pki token server --name %s\", then \"tuttictl pki join\" on this host to replace %s",
                        info.identity.uri, info.identity.name, options->cert);
     }
     if (options->ca_key == NULL) {
         char end[TT_TIME_TEXT_SIZE];
         (void)tt_time_format(info.not_after_ms, end);
         return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "%s %s at %s, and no --ca-key is here: put in its place what `tuttictl pki "
-                       "issue server %s` or `pki join` gives",
+                       "%s %s at %s and --ca-key is not set: replace it using \"tuttictl pki issue server %s\" or \"pki join\"",
                        options->cert, basis->wall_ms < info.not_after_ms ? "ends" : "ended", end,
                        info.identity.name);
     }
@@ -86,9 +84,9 @@ static void run(struct tt_work *work)
     tt_err_init(&err);
     if (server_renew_if_due(renewal->options, &renewal->basis, &renewed, &renewal->look_every_ms,
                             &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "server", "the server's certificate was not renewed", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "server", "cannot renew the server certificate", TT_F_ERR(&err));
     } else if (renewed) {
-        TT_LOG(TT_LOG_INFO, "server", "the server's certificate was renewed");
+        TT_LOG(TT_LOG_INFO, "server", "renewed the server certificate");
     }
 }
 

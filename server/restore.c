@@ -73,7 +73,7 @@ static int parse(struct restore *restore, int argc, char **argv, struct tt_err *
         (restore->from == NULL || restore->data_dir == NULL || restore->name == NULL ||
          restore->peer_address == NULL || restore->member_id == 0 || word_count > 0)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--from, --data-dir, --name and --peer-address are required (--help)");
+                       "--from, --data-dir, --name and --peer-address are required; see --help");
     }
     return r;
 }
@@ -96,7 +96,7 @@ static int check_file(struct restore *restore, struct tt_err *err)
     }
     int64_t term = tt_json_get_i64(yyjson_doc_get_root(doc), "term", 0);
     if (term <= 0 || term > INT64_MAX / 2) {
-        return TT_FAIL(err, TT_ECORRUPT, "%s: its header names no term", restore->from);
+        return TT_FAIL(err, TT_ECORRUPT, "%s: the backup header has no valid term", restore->from);
     }
     struct tt_str created = tt_json_get_str(yyjson_doc_get_root(doc), "created");
     (void)snprintf(restore->created, sizeof restore->created, "%.*s", TT_STR_ARG(created));
@@ -120,11 +120,11 @@ static int feed_stream(struct tt_snapshot_reader *reader, FILE *file, struct tt_
     TT_AUTO_FREE char *piece = tt_xmalloc(PIECE_SIZE);
     int r = left > 0 && fseek(file, begin, SEEK_SET) == 0
                 ? TT_OK
-                : TT_FAIL(err, TT_ECORRUPT, "the backup has no contents");
+                : TT_FAIL(err, TT_ECORRUPT, "the backup is empty");
     while (r == TT_OK && left > 0) {
         size_t wanted = left < PIECE_SIZE ? (size_t)left : PIECE_SIZE;
         if (fread(piece, 1, wanted, file) != wanted) {
-            return TT_FAIL(err, TT_EIO, "the backup could not be read");
+            return TT_FAIL(err, TT_EIO, "cannot read the backup");
         }
         left -= (long)wanted;
         r = tt_snapshot_reader_feed(reader, tt_str(piece, wanted), err);
@@ -252,7 +252,7 @@ static int build(struct restore *restore, struct tt_err *err)
 static int put_in_place(struct restore *restore, struct tt_err *err)
 {
     if (rmdir(restore->data_dir) != 0 && errno != ENOENT) {
-        return TT_FAIL(err, TT_EEXISTS, "%s is not empty: a restore never overwrites",
+        return TT_FAIL(err, TT_EEXISTS, "%s is not empty: restore does not overwrite existing data",
                        restore->data_dir);
     }
     if (rename(restore->building, restore->data_dir) != 0) {
@@ -305,12 +305,12 @@ int offline_restore(int argc, char **argv, struct tt_err *err)
     r = carry_out(&restore, err);
     if (r == TT_OK) {
         TT_AUTO(tt_version) version = tt_store_version(restore.store);
-        (void)printf("%s: %s is the first server of the new cluster %s, at revision %" PRIu64 "\n"
-                     "next: start it as before, without --bootstrap and --join, with the seal key "
-                     "of the old\ncluster; then add further servers (tuttictl cluster add)\n"
-                     "join tokens made before are void. What was revoked after %s, when the backup "
-                     "was\ntaken, is forgotten: revoke it again (tuttictl pki revoke) before "
-                     "anyone can reach\nthe server (docs/ops/backup.md)\n",
+        (void)printf("%s: restored %s as the first server of the new cluster %s, at revision %" PRIu64 "\n"
+"next: start it as before, without --bootstrap and --join, with the old cluster's\n"
+"encryption key; then add more servers (tuttictl cluster add)\n"
+"Existing join tokens are invalid. Revocations after %s, when the backup was\n"
+"created, are lost: repeat them (tuttictl pki revoke) before clients can reach\n"
+"the server (docs/ops/backup.md)\n",
                      restore.data_dir, restore.name, restore.identity.cluster_id,
                      tt_version_revision(version), restore.created);
     }

@@ -86,7 +86,7 @@ struct server {
 static void fatal(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* no cleanup: durable data is safe, and nothing else may run */
-    TT_LOG(TT_LOG_ERROR, "server", "stopping at once: the member cannot go on", TT_F_ERR(err));
+    TT_LOG(TT_LOG_ERROR, "server", "fatal member error; exiting immediately", TT_F_ERR(err));
     _exit(err->code == TT_ECONFLICT ? tt_err_exit_code(err->code) : EXIT_FATAL);
 }
 
@@ -134,14 +134,13 @@ static int read_identity(struct server *server, struct tt_err *err)
         tt_buf_fini(&pem);
     }
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "--cert %s (`tuttictl pki issue server %s` makes one)",
+        return TT_WRAP(err, r, "--cert %s (create one with \"tuttictl pki issue server %s\")",
                        server->options.cert, server->options.name);
     }
     if (info.identity.role != TT_IDENTITY_SERVER ||
         strcmp(info.identity.name, server->options.name) != 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--cert %s is for %s, not for server %s: issue one with "
-                       "`tuttictl pki issue server %s`",
+                       "--cert %s is for %s, not for server %s: issue one with \"tuttictl pki issue server %s\"",
                        server->options.cert, info.identity.uri, server->options.name,
                        server->options.name);
     }
@@ -252,9 +251,9 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
         const char *help; /* HELP text */
         uint64_t value;   /* since this server started */
     } counters[] = {
-        {"written", "Writes of Events by this server's reconcilers.", stats.written},
-        {"dropped", "Events of this server's reconcilers that were not written.", stats.dropped},
-        {"quieted", "Repeated Events that were only counted, by the limit per object.",
+        {"written", "Events written by this server's controllers.", stats.written},
+        {"dropped", "Events from this server's controllers that were dropped.", stats.dropped},
+        {"quieted", "Repeated Events that were only counted because of the per-object rate limit.",
          stats.quieted},
     };
     for (size_t i = 0; i < sizeof counters / sizeof counters[0]; i++) {
@@ -384,7 +383,7 @@ static void seed_when_missing(struct server *server)
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
     int r = tt_api_bootstrap_command(server->api, version, &command, &err);
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "server", "the first objects cannot be made", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "server", "cannot create the bootstrap objects", TT_F_ERR(&err));
         return;
     }
     if (command == NULL) {
@@ -409,7 +408,7 @@ static bool reload_context(struct tt_tls_context *context)
     bool changed = false;
     tt_err_init(&err);
     if (tt_tls_context_reload(context, &changed, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "server", "new certificates cannot be used, the old ones stay",
+        TT_LOG(TT_LOG_WARN, "server", "cannot load the new certificates; keeping the old ones",
                TT_F_ERR(&err));
         return false;
     }
@@ -421,7 +420,7 @@ static void reload(struct server *server)
     struct tt_tls_context *others[] = {server->peer_server_tls, server->client_tls,
                                        server->agent_tls};
     if (reload_context(server->api_tls)) {
-        TT_LOG(TT_LOG_INFO, "server", "certificates were reloaded");
+        TT_LOG(TT_LOG_INFO, "server", "reloaded the certificates");
         server_authority_read(server->authority, server->options.ca);
         server_renewal_look_soon(&server->renewal);
     }
@@ -462,12 +461,10 @@ static void check_keys(struct server *server)
         struct tt_err err;
         tt_err_init(&err);
         int r = TT_FAIL(&err, TT_EUNAVAILABLE,
-                        "Secrets are sealed with root key %016" PRIx64
-                        ", which this server lacks: pass --encryption-key, or "
-                        "--encryption-passphrase with the cluster's salt",
+                        "Secrets are encrypted with root key %016" PRIx64 ", which this server lacks: pass --encryption-key, or --encryption-passphrase with the cluster's salt",
                         missing);
         TT_IGNORE(r);
-        TT_LOG(TT_LOG_ERROR, "server", "the root key is not that of the cluster", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_ERROR, "server", "the root key does not match the cluster's", TT_F_ERR(&err));
     }
 }
 

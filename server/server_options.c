@@ -82,11 +82,11 @@ void server_options_help(struct tt_buf *buf)
 static int parse_values(struct server_options *o, struct tt_err *err)
 {
     if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--log-level: debug, info, warn or error");
+        return TT_FAIL(err, TT_EBADREQUEST, "--log-level must be debug, info, warn or error");
     }
     if (!tt_cidr_parse(tt_str_c(o->pod_range), &o->pods) || o->pods.bits < RANGE_BITS_MIN ||
         o->pods.bits > RANGE_BITS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--pod-network-cidr: a range of addresses, /%d to /%d",
+        return TT_FAIL(err, TT_EBADREQUEST, "--pod-network-cidr must be a CIDR with a prefix length of /%d to /%d",
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
     return TT_OK;
@@ -104,16 +104,16 @@ static int check_required(const struct server_options *o, struct tt_err *err)
                     {o->ca, "ca"}};
     for (size_t i = 0; i < sizeof required / sizeof required[0]; i++) {
         if (required[i].value == NULL) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--%s is required: see tuttid server --help",
+            return TT_FAIL(err, TT_EBADREQUEST, "--%s is required; see \"tuttid server --help\"",
                            required[i].name);
         }
     }
     if (o->seal_key != NULL && o->seal_passphrase != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--encryption-key or --encryption-passphrase: give one root key");
+                       "--encryption-key and --encryption-passphrase are mutually exclusive");
     }
     if (o->seal_salt != NULL && o->seal_passphrase == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--encryption-salt belongs to --encryption-passphrase");
+        return TT_FAIL(err, TT_EBADREQUEST, "--encryption-salt requires --encryption-passphrase");
     }
     return TT_OK;
 }
@@ -128,7 +128,7 @@ static int parse_bootstrap(struct server_options *o, struct tt_err *err)
     while (list.len > 0 && tt_str_cut(&list, ',', &item)) {
         struct tt_str name;
         if (o->initial_count == TT_MEMBERS_MAX) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--bootstrap: at most %d members", TT_MEMBERS_MAX);
+            return TT_FAIL(err, TT_EBADREQUEST, "--bootstrap: at most %d members are allowed", TT_MEMBERS_MAX);
         }
         struct tt_member *member = &o->initial[o->initial_count++];
         if (!tt_str_cut(&item, '=', &name) || name.len == 0 || name.len >= TT_NAME_SIZE ||

@@ -33,7 +33,7 @@ uint64_t server_descriptors(void)
     }
     if (limit.rlim_cur < DESCRIPTORS_KEPT + TUNNELS_MAX + STRANGERS_MAX + CONNECTIONS_MAX) {
         TT_LOG(TT_LOG_WARN, "server",
-               "few file descriptors: fewer clients are let in (raise LimitNOFILE or ulimit -n)",
+               "the file descriptor limit is low, so fewer clients are accepted (raise LimitNOFILE or ulimit -n)",
                TT_F_U64("descriptors", limit.rlim_cur));
     }
     return limit.rlim_cur;

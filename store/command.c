@@ -145,7 +145,7 @@ static bool op_good(const Tt__Op *op)
 static int check_txn(const Tt__Txn *txn, struct tt_err *err)
 {
     if (txn->n_ops > TT_TXN_OPS_MAX || txn->n_compares > TT_TXN_COMPARES_MAX) {
-        return TT_FAIL(err, TT_ECORRUPT, "transaction of %zu operations and %zu compares",
+        return TT_FAIL(err, TT_ECORRUPT, "transaction with %zu operations and %zu compares exceeds the limit",
                        txn->n_ops, txn->n_compares);
     }
     if (txn->actor.len > STORE_IDENTITY_SIZE_MAX ||
@@ -155,7 +155,7 @@ static int check_txn(const Tt__Txn *txn, struct tt_err *err)
     }
     for (size_t i = 0; i < txn->n_compares; i++) {
         if (!key_good(txn->compares[i]->key)) {
-            return TT_FAIL(err, TT_ECORRUPT, "compare %zu: key of %zu bytes", i,
+            return TT_FAIL(err, TT_ECORRUPT, "compare %zu: invalid key size %zu", i,
                            txn->compares[i]->key.len);
         }
     }
@@ -205,10 +205,10 @@ int store_command_decode_any(struct store_decoder *decoder, struct tt_str bytes,
     const Tt__Command *command =
         (const Tt__Command *)(const void *)store_decode(decoder, &tt__command__descriptor, bytes);
     if (!command) {
-        return TT_FAIL(err, TT_ECORRUPT, "command of %zu bytes is not understood", bytes.len);
+        return TT_FAIL(err, TT_ECORRUPT, "cannot decode a command of %zu bytes", bytes.len);
     }
     if (!!command->txn + !!command->compact + !!command->raise + !!command->leap != 1) {
-        return TT_FAIL(err, TT_ECORRUPT, "command without exactly one body");
+        return TT_FAIL(err, TT_ECORRUPT, "a command must have exactly one body");
     }
     ret_command->leader_time_ms = command->leader_time_ms;
     ret_command->feature_level = command->feature_level;
@@ -249,7 +249,7 @@ int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uin
                          struct store_command *ret_command, struct tt_err *err)
 {
     if (bytes.len > STORE_COMMAND_SIZE_MAX) {
-        return TT_FAIL(err, TT_ECORRUPT, "command of %zu bytes", bytes.len);
+        return TT_FAIL(err, TT_ECORRUPT, "command of %zu bytes exceeds the size limit", bytes.len);
     }
     if (!store_command_read(bytes, ret_command)) {
         int r = store_command_decode_any(decoder, bytes, ret_command, err);
@@ -258,7 +258,7 @@ int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uin
         }
     }
     if (!says_its_level(ret_command)) {
-        return TT_FAIL(err, TT_ECORRUPT, "command with an edit for feature level %" PRIu32,
+        return TT_FAIL(err, TT_ECORRUPT, "command contains an edit but declares feature level %" PRIu32,
                        ret_command->feature_level);
     }
     if (ret_command->feature_level > feature_level) {

@@ -61,16 +61,16 @@ static int take_head(struct tt_snapshot_reader *reader, const Tt__SnapshotHead *
                      struct tt_err *err)
 {
     if (head->format != STORE_SNAPSHOT_FORMAT) {
-        return TT_FAIL(err, TT_ECORRUPT, "format %" PRIu32 ", this build reads %d", head->format,
+        return TT_FAIL(err, TT_ECORRUPT, "unsupported format %" PRIu32 ": this build reads %d", head->format,
                        STORE_SNAPSHOT_FORMAT);
     }
     if (head->feature_level > TT_FEATURE_LEVEL_MAX ||
         head->feature_level < STORE_FEATURE_LEVEL_FIRST) {
-        return TT_FAIL(err, TT_ECORRUPT, "feature level %" PRIu32 ", this build knows %d",
+        return TT_FAIL(err, TT_ECORRUPT, "unsupported feature level %" PRIu32 ": this build supports up to %d",
                        head->feature_level, TT_FEATURE_LEVEL_MAX);
     }
     if (head->compacted > head->revision || head->revision > INT64_MAX) {
-        return TT_FAIL(err, TT_ECORRUPT, "compacted %" PRIu64 " of revision %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT, "invalid compaction revision %" PRIu64 " for revision %" PRIu64,
                        head->compacted, head->revision);
     }
     reader->index = head->index;
@@ -92,14 +92,14 @@ static int take_row(struct tt_snapshot_reader *reader, const Tt__SnapshotRow *ro
     struct tt_str key = store_str(row->key);
     struct tt_value value;
     if (key.len == 0 || key.len > TT_KEY_SIZE_MAX || !store_value_decode(row->value, &value)) {
-        return TT_FAIL(err, TT_ECORRUPT, "row with a bad key or value");
+        return TT_FAIL(err, TT_ECORRUPT, "row has an invalid key or value");
     }
     if (reader->last_row && store_key_cmp(reader->last_row->item.key, key) >= 0) {
         return TT_FAIL(err, TT_ECORRUPT, "rows are not in order");
     }
     if (row->create_revision == 0 || row->create_revision > row->mod_revision ||
         row->mod_revision > store->state.history.compacted) {
-        return TT_FAIL(err, TT_ECORRUPT, "row with revisions %" PRIu64 " and %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT, "row has invalid revisions %" PRIu64 " and %" PRIu64,
                        row->create_revision, row->mod_revision);
     }
     struct store_item *item = store_row_new(store, key, &value);
@@ -117,15 +117,15 @@ static int take_change(struct tt_snapshot_reader *reader, const Tt__SnapshotChan
     struct tt_value value;
     if (key.len == 0 || key.len > TT_KEY_SIZE_MAX ||
         (change->value && !store_value_decode(change->value, &value))) {
-        return TT_FAIL(err, TT_ECORRUPT, "change with a bad key or value");
+        return TT_FAIL(err, TT_ECORRUPT, "change has an invalid key or value");
     }
     if (store->state.history.revision >= reader->revision) {
-        return TT_FAIL(err, TT_ECORRUPT, "more changes than the head says");
+        return TT_FAIL(err, TT_ECORRUPT, "more changes than the header declares");
     }
     if (change->value) {
         store_apply_put(store, key, &value);
     } else if (!store_apply_delete(store, key)) {
-        return TT_FAIL(err, TT_ECORRUPT, "delete of a key that is not there");
+        return TT_FAIL(err, TT_ECORRUPT, "change deletes a key that does not exist");
     }
     return 0;
 }
@@ -135,7 +135,7 @@ static int take_changes(struct tt_snapshot_reader *reader, const Tt__SnapshotCha
 {
     struct store_state *state = &reader->store->state;
     if (changes->first_revision != state->history.revision + 1) {
-        return TT_FAIL(err, TT_ECORRUPT, "changes from %" PRIu64 " after %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT, "changes start at revision %" PRIu64 " but the previous revision is %" PRIu64,
                        changes->first_revision, state->history.revision);
     }
     state->time_ms = changes->time_ms;
@@ -176,8 +176,7 @@ static int take_foot(struct tt_snapshot_reader *reader, const Tt__SnapshotFoot *
     if (state->history.revision != reader->revision || state->rows.count != foot->row_count ||
         state->row_bytes != foot->row_bytes || state->onces.count != foot->once_count) {
         return TT_FAIL(err, TT_ECORRUPT,
-                       "revision %" PRIu64 " of %" PRIu64 ", %" PRIu64 " rows of %" PRIu64
-                       ", %" PRIu64 " exactly-once entries of %" PRIu64,
+                       "footer mismatch: revision %" PRIu64 " of %" PRIu64 ", %" PRIu64 " rows of %" PRIu64 ", %" PRIu64 " exactly-once entries of %" PRIu64,
                        state->history.revision, reader->revision, state->rows.count,
                        foot->row_count, state->onces.count, foot->once_count);
     }
@@ -252,16 +251,16 @@ static int take_frame(struct tt_snapshot_reader *reader, const char *head, size_
     struct tt_str payload = tt_str(head + STORE_FRAME_HEAD_SIZE, size);
     uint32_t sum = tt_le32_get((const uint8_t *)(const void *)head + 4);
     if (tt_crc32c(0, payload.ptr, payload.len) != sum) {
-        return TT_FAIL(err, TT_ECORRUPT, "frame of %zu bytes with a wrong checksum", size);
+        return TT_FAIL(err, TT_ECORRUPT, "checksum mismatch in a frame of %zu bytes", size);
     }
     const Tt__SnapshotRecord *record = (const Tt__SnapshotRecord *)(const void *)store_decode(
         &reader->decoder, &tt__snapshot_record__descriptor, payload);
     if (!record) {
-        return TT_FAIL(err, TT_ECORRUPT, "record of %zu bytes is not understood", size);
+        return TT_FAIL(err, TT_ECORRUPT, "cannot decode a record of %zu bytes", size);
     }
     if (!!record->head + !!record->rows + !!record->changes + !!record->onces + !!record->foot !=
         1) {
-        return TT_FAIL(err, TT_ECORRUPT, "record without exactly one body");
+        return TT_FAIL(err, TT_ECORRUPT, "a record must have exactly one body");
     }
     return take_body(reader, record, err);
 }
@@ -276,7 +275,7 @@ static int frame_size(struct tt_str bytes, size_t *ret_size, struct tt_err *err)
     }
     size_t size = tt_le32_get((const uint8_t *)(const void *)bytes.ptr);
     if (size == 0 || size > STORE_FRAME_SIZE_MAX) {
-        return TT_FAIL(err, TT_ECORRUPT, "frame of %zu bytes", size);
+        return TT_FAIL(err, TT_ECORRUPT, "invalid frame size %zu", size);
     }
     *ret_size = size;
     return 0;
@@ -337,7 +336,7 @@ int tt_snapshot_reader_feed(struct tt_snapshot_reader *reader, struct tt_str byt
 {
     TT_ASSERT(!reader->finished);
     if (reader->phase == PHASE_FAILED) {
-        return TT_FAIL(err, TT_ECORRUPT, "snapshot stream failed before");
+        return TT_FAIL(err, TT_ECORRUPT, "snapshot stream has already failed");
     }
     int r = feed(reader, bytes, err);
     return r == 0 ? 0 : TT_WRAP(err, fail(reader), "restore snapshot");
@@ -347,11 +346,11 @@ int tt_snapshot_reader_finish(struct tt_snapshot_reader *reader, struct tt_err *
 {
     TT_ASSERT(!reader->finished);
     if (reader->phase == PHASE_FAILED) {
-        return TT_FAIL(err, TT_ECORRUPT, "snapshot stream failed before");
+        return TT_FAIL(err, TT_ECORRUPT, "snapshot stream has already failed");
     }
     if (reader->phase != PHASE_END || reader->partial.len > 0) {
         (void)fail(reader); /* always returns TT_ECORRUPT */
-        return TT_FAIL(err, TT_ECORRUPT, "snapshot stream ends early");
+        return TT_FAIL(err, TT_ECORRUPT, "snapshot stream is truncated");
     }
     reader->finished = true;
     reader->store->dirty = true;

@@ -393,7 +393,7 @@ int tt_store_check(struct tt_store *store, struct tt_str command, struct tt_err 
     int r =
         store_command_decode(&store->decoder, command, store->state.feature_level, decoded, err);
     if (r == 0 && decoded->body != STORE_BODY_TXN) {
-        r = TT_FAIL(err, TT_EFORBIDDEN, "a command that is no transaction");
+        r = TT_FAIL(err, TT_EFORBIDDEN, "the command is not a transaction");
     }
     return r;
 }

@@ -57,7 +57,7 @@ struct store_tree_path {
     bool maybe;                          /* unconfirmed: the key may be at `index` */
 };
 _Static_assert(STORE_TREE_INNER_MAX <= UINT8_MAX && STORE_TREE_LEAF_MAX < UINT8_MAX,
-               "places in nodes fit a path");
+               "node indexes fit in a path");
 
 struct store_item *store_tree_get(const struct store_tree *tree, struct tt_str key);
 /* store_tree_find_begin and store_tree_find_end look up a key in two steps and record its path for

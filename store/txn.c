@@ -40,12 +40,12 @@ static int check_key(struct tt_str key, struct tt_err *err)
 static int check_op(const struct tt_txn_op *op, struct tt_err *err)
 {
     if (op->kind < TT_OP_PUT || op->kind > TT_OP_EDIT) {
-        return TT_FAIL(err, TT_EBADREQUEST, "operation of kind %d", (int)op->kind);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid operation kind %d", (int)op->kind);
     }
     if (op->kind == TT_OP_PUT &&
         (op->value.codec < TT_CODEC_JSON || op->value.codec > TT_CODEC_RECORD ||
          op->value.splice > op->value.bytes.len)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "value with codec %d and splice %" PRIu32,
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid value with codec %d and splice %" PRIu32,
                        (int)op->value.codec, op->value.splice);
     }
     if ((uint64_t)op->head + op->tail + op->value.bytes.len > TT_VALUE_SIZE_MAX ||
@@ -203,7 +203,7 @@ struct tt_bytes *tt_command_leap(const struct tt_leap *leap)
 int tt_command_stamp(uint8_t *command, size_t size, uint64_t wall_ms, struct tt_err *err)
 {
     if (size < STAMP_SIZE || command[0] != STAMP_TAG) {
-        return TT_FAIL(err, TT_ECORRUPT, "command of %zu bytes has no place for a time stamp",
+        return TT_FAIL(err, TT_ECORRUPT, "command of %zu bytes has no timestamp field",
                        size);
     }
     tt_le64_put(command + 1, wall_ms);

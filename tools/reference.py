@@ -43,7 +43,7 @@ def commands_of(program):
         if match:
             name, summary = match.groups()
             commands.append(Command(name, summary, help_of(program, *name.split())))
-    assert commands, f"{program} names no commands"
+    assert commands, f"{program} --help lists no commands"
     return commands
 
 
@@ -182,7 +182,7 @@ def main(programs, out, *context):
         "man/man1/tuttictl.1": page(
             "TUTTICTL", 1, "control a tutti cluster", ctl, context
         ),
-        "man/man8/tuttid.8": page("TUTTID", 8, "server and agent of tutti", daemon, context),
+        "man/man8/tuttid.8": page("TUTTID", 8, "tutti server and node agent", daemon, context),
         "bash-completion/completions/tuttictl": bash(ctl),
         "zsh/vendor-completions/_tuttictl": zsh(ctl),
         "fish/vendor_completions.d/tuttictl.fish": fish(ctl),

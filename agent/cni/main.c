@@ -50,7 +50,7 @@ static int read_all(int fd, struct tt_buf *in, struct tt_err *err)
         char *at = tt_buf_reserve(in, 4096);
         ssize_t size = at != NULL ? read(fd, at, 4096) : 0;
         if (at == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "more than %zu bytes", in->size_max);
+            return TT_FAIL(err, TT_ETOOLARGE, "input exceeds %zu bytes", in->size_max);
         }
         if (size <= 0) {
             return size == 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "read");
@@ -95,12 +95,12 @@ static int connect_agent(struct tt_str path, struct tt_err *err)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     if (path.len == 0 || path.len >= sizeof address.sun_path) {
-        return TT_FAIL(err, TT_EBADREQUEST, "the configuration names no socket");
+        return TT_FAIL(err, TT_EBADREQUEST, "the CNI configuration has no valid socket path");
     }
     memcpy(address.sun_path, path.ptr, path.len);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "the node's agent does not answer at %s",
+        return TT_FAIL_ERRNO(err, errno, "connect to the node agent at %s",
                              address.sun_path);
     }
     return fd;
@@ -111,17 +111,17 @@ static int ask(int fd, struct tt_str request, struct tt_buf *answer, struct tt_e
     while (request.len > 0) {
         ssize_t size = write(fd, request.ptr, request.len);
         if (size <= 0) {
-            return TT_FAIL_ERRNO(err, errno, "tell the node's agent");
+            return TT_FAIL_ERRNO(err, errno, "write to the node agent");
         }
         request = tt_str_skip(request, (size_t)size);
     }
     if (shutdown(fd, SHUT_WR) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "tell the node's agent");
+        return TT_FAIL_ERRNO(err, errno, "write to the node agent");
     }
     int r = read_all(fd, answer, err);
     return r != TT_OK || answer->len > 0
                ? r
-               : TT_FAIL(err, TT_ECLOSED, "the node's agent ended before it answered");
+               : TT_FAIL(err, TT_ECLOSED, "the node agent exited before responding");
 }
 
 static void write_request(struct tt_buf *out, const char *command, struct tt_str config)
@@ -149,7 +149,7 @@ static int run_tutti(const char *command, struct tt_buf *answer, struct tt_err *
     int r = read_all(STDIN_FILENO, &config, err);
     r = r != TT_OK ? r : tt_json_read(arena, tt_buf_view(&config), &doc, err);
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "the plugin's configuration");
+        return TT_WRAP(err, r, "read the CNI configuration");
     }
     write_request(&request, command, tt_buf_view(&config));
     int fd = connect_agent(tt_json_get_str(yyjson_doc_get_root(doc), "socket"), err);

@@ -97,6 +97,6 @@ int main(int argc, char **argv)
     if (tt_str_eq_c(command, "site")) {
         return run_site(argc - 2, argv + 2);
     }
-    (void)fprintf(stderr, "tutti-node: started by `tuttid agent` and `tuttid site`\n");
+    (void)fprintf(stderr, "tutti-node: run `tuttid agent` or `tuttid site` instead\n");
     return EXIT_USAGE;
 }

@@ -98,7 +98,7 @@ static int read_port(yyjson_val *from, struct attachment_port *ret_port, struct 
     }
     if (node_port < 1 || node_port > UINT16_MAX || pod_port < 1 || pod_port > UINT16_MAX ||
         port.protocol[0] == '\0') {
-        return TT_FAIL(err, TT_EBADREQUEST, "a host port is none");
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid host port mapping");
     }
     if (address.len > 0 && !tt_ipv4_parse(address, &port.node_address)) {
         return TT_FAIL(err, TT_EBADREQUEST, "hostIP %.*s: only IPv4 is supported",
@@ -146,7 +146,7 @@ static int check_port(const struct attachments *book, const struct attachment_po
         const struct attachment *other = book->entries[i];
         for (size_t j = 0; j < other->port_count; j++) {
             if (ports_meet(&other->ports[j], port)) {
-                return TT_FAIL(err, TT_EEXISTS, "port %u/%s of the node leads to pod %s",
+                return TT_FAIL(err, TT_EEXISTS, "host port %u/%s is in use by pod %s",
                                port->node_port, port->protocol, other->name);
             }
         }
@@ -171,7 +171,7 @@ static int choose_address(struct attachments *book, uint32_t *ret_address, struc
     char range[TT_CIDR_TEXT_SIZE];
     uint64_t end = book->has_range ? tt_cidr_count(book->range) - 1 : 0;
     if (!book->has_range) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "the node has no range of pod addresses yet");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "the node has no pod CIDR yet");
     }
     for (uint64_t tried = FIRST; tried < end; tried++) {
         if (book->next < FIRST || book->next >= end) {
@@ -184,7 +184,7 @@ static int choose_address(struct attachments *book, uint32_t *ret_address, struc
         }
     }
     tt_cidr_format(book->range, range);
-    return TT_FAIL(err, TT_EBUSY, "all addresses of the node's range %s are taken", range);
+    return TT_FAIL(err, TT_EBUSY, "no free address in the node's pod CIDR %s", range);
 }
 
 void attachments_set_range(struct attachments *book, struct tt_cidr range)
@@ -229,7 +229,7 @@ static int write_entry(const struct attachments *book, const struct attachment *
     }
     tt_json_object_end(&json);
     if (!tt_buf_ok(&text) || !tt_buf_ok(&list)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the pod's host ports are too many");
+        return TT_FAIL(err, TT_ETOOLARGE, "the pod has too many host ports");
     }
     path_of(book, entry->sandbox, path);
     return tt_file_write_atomic(path, tt_buf_view(&text), FILE_MODE, err);
@@ -260,7 +260,7 @@ int attachments_add(struct attachments *book, struct tt_str sandbox,
         return TT_OK;
     }
     if (!is_id(sandbox)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%.*s\" is no id of a sandbox", TT_STR_ARG(sandbox));
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid sandbox ID \"%.*s\"", TT_STR_ARG(sandbox));
     }
     if (book->count == ENTRIES_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more than %d pods on one node", ENTRIES_MAX);
@@ -332,7 +332,7 @@ static int load_entry(struct attachments *book, const char *path, struct tt_str 
     struct attachment *entry = entry_new(sandbox, &pod);
     r = tt_ipv4_parse(tt_json_get_str(root, "address"), &entry->address)
             ? read_ports(entry, yyjson_obj_get(root, "ports"), err)
-            : TT_FAIL(err, TT_ECORRUPT, "it has no address");
+            : TT_FAIL(err, TT_ECORRUPT, "missing or invalid address");
     if (r != TT_OK) {
         entry_free(entry);
         return r;
@@ -355,7 +355,7 @@ static void load(struct attachments *book, struct tt_str sandbox)
     if (if_nametoindex(link) == 0) {
         (void)unlink(path); /* the interface is gone, so the address is free */
     } else if (load_entry(book, path, sandbox, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "network", "whose address this was cannot be read",
+        TT_LOG(TT_LOG_WARN, "network", "failed to read the address allocation of a sandbox",
                TT_F_STR("name", sandbox), TT_F_ERR(&err));
     }
 }

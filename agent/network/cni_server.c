@@ -167,7 +167,7 @@ int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char
                      struct tt_err *err)
 {
     if (strlen(path) >= sizeof server->path) {
-        return TT_FAIL(err, TT_EBADREQUEST, "%s: the path is longer than a socket may have", path);
+        return TT_FAIL(err, TT_EBADREQUEST, "%s: the path is too long for a Unix socket", path);
     }
     (void)snprintf(server->path, sizeof server->path, "%s", path);
     (void)unlink(path); /* stale socket of a killed agent, if any */

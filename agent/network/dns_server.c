@@ -285,7 +285,7 @@ int dns_server_new(struct tt_loop *loop, const struct services *services,
     int of_asking = open_udp(server, &server->asking, &any);
     int r = dns_stream_start(&server->stream, loop, &address, err);
     if (of_asked != 0 || of_asking != 0) {
-        r = TT_FAIL_UV(err, of_asked != 0 ? of_asked : of_asking, "listen for names over UDP");
+        r = TT_FAIL_UV(err, of_asked != 0 ? of_asked : of_asking, "listen for DNS over UDP");
     }
     if (r != TT_OK) {
         dns_server_close(server);

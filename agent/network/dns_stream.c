@@ -345,7 +345,7 @@ int dns_stream_start(struct dns_stream *stream, struct tt_loop *loop,
     stream->listener.data = stream;
     r = uv_tcp_bind(&stream->listener, (const struct sockaddr *)address, 0);
     r = r != 0 ? r : uv_listen((uv_stream_t *)&stream->listener, BACKLOG, connected);
-    return r == 0 ? TT_OK : TT_FAIL_UV(err, r, "listen for names over TCP");
+    return r == 0 ? TT_OK : TT_FAIL_UV(err, r, "listen for DNS over TCP");
 }
 
 void dns_stream_close(struct dns_stream *stream, uv_close_cb closed)

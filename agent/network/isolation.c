@@ -269,7 +269,7 @@ static int put_section(struct tt_str ns, yyjson_val *root, const struct isolatio
     int r = tt_buf_ok(&section->policies) && tt_buf_ok(&section->remove)
                 ? ruleset_put(to->rules, "isolation", ns, tt_buf_view(&section->policies),
                               tt_buf_view(&section->remove), err)
-                : TT_FAIL(err, TT_ETOOLARGE, "the policies of namespace %.*s are too many",
+                : TT_FAIL(err, TT_ETOOLARGE, "namespace %.*s has too many network policies",
                           TT_STR_ARG(ns));
     tt_buf_fini(&section->policies);
     tt_buf_fini(&section->pods);

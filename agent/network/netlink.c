@@ -18,7 +18,7 @@ int netlink_open_in(struct netlink *netlink, int namespace_fd, struct tt_err *er
 {
     int own = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
     if (own < 0) {
-        return TT_FAIL_ERRNO(err, errno, "open the own network namespace");
+        return TT_FAIL_ERRNO(err, errno, "open the agent's network namespace");
     }
     int r = setns(namespace_fd, CLONE_NEWNET) == 0
                 ? netlink_open(netlink, err)
@@ -101,7 +101,7 @@ int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err)
         return TT_FAIL_ERRNO(err, errno, "%s", what);
     }
     if ((size_t)size < NLMSG_LENGTH(sizeof answer) || in.header.nlmsg_type != NLMSG_ERROR) {
-        return TT_FAIL(err, TT_EPROTO, "%s: the kernel's answer is none", what);
+        return TT_FAIL(err, TT_EPROTO, "%s: invalid netlink response", what);
     }
     memcpy(&answer, in.bytes + NLMSG_HDRLEN, sizeof answer);
     return answer.error == 0 ? TT_OK : TT_FAIL_ERRNO(err, -answer.error, "%s", what);

@@ -43,7 +43,7 @@ enum {
     VARIABLES_SIZE_MAX = 1 << 20, /* SERVICES_VARIABLES_MAX short lines */
     QUESTION_MS = 10000
 };
-_Static_assert(NETWORK_LEFT_S * 1000 == 2 * TICK_MS, "who waits at two ticks is let go");
+_Static_assert(NETWORK_LEFT_S * 1000 == 2 * TICK_MS, "a drain request times out at its second tick");
 
 struct network {
     struct network_config config;
@@ -189,14 +189,14 @@ static int handle(void *ctx, const struct cni_request *request, struct tt_buf *a
 {
     struct network *network = ctx;
     int r = TT_OK;
-    tt_loop_mark(network->loop, "a pod's network");
+    tt_loop_mark(network->loop, "CNI request");
     if (tt_str_eq_c(request->command, "ADD")) {
         r = attach(network, request, answer, err);
     } else if (tt_str_eq_c(request->command, "DEL")) {
         r = detach(network, request->sandbox, err);
     }
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "network", "a pod cannot be connected or disconnected yet",
+        TT_LOG(TT_LOG_WARN, "network", "failed to set up or tear down a pod's network",
                TT_F_STR("name", request->pod), TT_F_ERR(err));
     }
     return r;
@@ -213,7 +213,7 @@ static void question_closed(struct tt_timer *timer)
 static void question_waits(struct tt_timer *timer)
 {
     (void)timer;
-    TT_LOG(TT_LOG_WARN, "network", "a pod waits for an answer about services");
+    TT_LOG(TT_LOG_WARN, "network", "a pod is still waiting for the network thread's service table");
 }
 
 static void take_answer(struct tt_msg *msg)
@@ -359,7 +359,7 @@ static int install(struct network *network, struct tt_err *err)
         plugin_files_install(network->plugin_dir, network->config_dir, network->server.path, err);
     if (r == TT_OK) {
         network->is_installed = true;
-        TT_LOG(TT_LOG_INFO, "network", "the container runtime uses the pods' network",
+        TT_LOG(TT_LOG_INFO, "network", "installed the CNI configuration",
                TT_F_C("name", network->config_dir));
     }
     return r;
@@ -404,7 +404,7 @@ static void go_on(struct network *network)
         r = serve(network, &err);
     }
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "network", "the pods' network cannot be set up yet", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "network", "failed to set up the pod network; will retry", TT_F_ERR(&err));
     }
 }
 
@@ -432,7 +432,7 @@ static void own_range(struct network *network, struct tt_cidr range)
         return;
     }
     tt_cidr_format(range, text);
-    TT_LOG(TT_LOG_INFO, "network", "the node has a range of pod addresses", TT_F_C("name", text));
+    TT_LOG(TT_LOG_INFO, "network", "the node was assigned a pod CIDR", TT_F_C("name", text));
     network->own.range = range;
     network->has_range = true;
     network->is_set_up = false; /* the old rules stay until they are replaced */
@@ -520,7 +520,7 @@ static void synced(void *ctx)
 static void trouble(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
-    TT_LOG(TT_LOG_WARN, "network", "nodes or services cannot be watched now", TT_F_ERR(err));
+    TT_LOG(TT_LOG_WARN, "network", "failed to watch nodes or services", TT_F_ERR(err));
 }
 
 /* ---- runtime events ---- */
@@ -620,7 +620,7 @@ static void loop_started(void *ctx)
     tt_timer_start(&network->tick, TICK_MS, TICK_MS);
     tt_timer_init(&network->soon, network->loop, soon_fired);
     if (open_client(network, err) != TT_OK || open_informers(network, err) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "network", "the pods' network cannot start", TT_F_ERR(err));
+        TT_LOG(TT_LOG_ERROR, "network", "failed to start the pod network", TT_F_ERR(err));
     }
 }
 
@@ -667,7 +667,7 @@ int network_new(const struct network_config *config, struct network **ret_networ
     pod_rules_table(config->node_name, network->table);
     if (!tt_ipv4_parse(tt_str_c(config->node_address), &network->own.address)) {
         TT_LOG(TT_LOG_WARN, "network",
-               "--advertise is no IPv4 address: pods of other nodes are not reached",
+               "--advertise is not an IPv4 address: pods on other nodes are unreachable",
                TT_F_C("name", config->node_address));
     }
     network->mtu = node_link_mtu(network->own.address);

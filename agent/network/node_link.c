@@ -35,7 +35,7 @@ static int add_address(struct netlink *netlink, uint32_t address, struct tt_err 
     netlink_begin(netlink, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, &message, sizeof message);
     netlink_u32(netlink, IFA_LOCAL, htonl(address));
     netlink_u32(netlink, IFA_ADDRESS, htonl(address));
-    return netlink_send(netlink, "give the node its address among the pods", err);
+    return netlink_send(netlink, "add an address to the loopback interface", err);
 }
 
 int node_link_set_up(uint32_t gateway, uint32_t names, struct tt_err *err)

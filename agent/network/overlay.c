@@ -49,7 +49,7 @@ static int add_link(struct netlink *netlink, uint32_t address, uint32_t mtu, str
     netlink_attr(netlink, IFLA_VXLAN_LEARNING, &off, sizeof off);
     netlink_nest_end(netlink, data);
     netlink_nest_end(netlink, info);
-    return netlink_send(netlink, "make the link to other nodes", err);
+    return netlink_send(netlink, "create the VXLAN interface", err);
 }
 
 static int remove_link(struct netlink *netlink, struct tt_err *err)
@@ -57,7 +57,7 @@ static int remove_link(struct netlink *netlink, struct tt_err *err)
     const struct ifinfomsg any = {.ifi_index = 0};
     netlink_begin(netlink, RTM_DELLINK, 0, &any, sizeof any);
     netlink_text(netlink, IFLA_IFNAME, OVERLAY_LINK);
-    return netlink_send(netlink, "remove the link that had another address", err);
+    return netlink_send(netlink, "remove the outdated VXLAN interface", err);
 }
 
 /* Reports whether the interface was created for `address`, based on its MAC. */
@@ -111,7 +111,7 @@ static int send_route(struct netlink *netlink, const struct overlay_node *node, 
     if (is_new) {
         netlink_u32(netlink, RTA_PREFSRC, htonl(gateway));
     }
-    return netlink_send(netlink, "the route to another node's pods", err);
+    return netlink_send(netlink, "update the route to another node's pods", err);
 }
 
 /* Adds or deletes the node's neighbour entry (AF_INET: gateway to MAC) or FDB entry (AF_BRIDGE: MAC
@@ -130,7 +130,7 @@ static int send_neighbour(struct netlink *netlink, const struct overlay_node *no
                   is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0, &neighbour, sizeof neighbour);
     netlink_u32(netlink, NDA_DST, htonl(is_outer ? node->address : node->range.first + OWN));
     netlink_attr(netlink, NDA_LLADDR, mac, sizeof mac);
-    return netlink_send(netlink, "the way to another node", err);
+    return netlink_send(netlink, "update the neighbour entry of another node", err);
 }
 
 int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err *err)

@@ -58,7 +58,7 @@ static struct tt_str owner_of(const struct peers *peers, const struct peers_own 
     struct tt_str name;
     void *value;
     if (tt_cidr_overlaps(peer->wanted.range, own->node.range)) {
-        return TT_STR("this one");
+        return TT_STR("(this node)");
     }
     while (tt_map_next(peers->all, &cursor, &name, &value)) {
         const struct peer *other = value;
@@ -102,7 +102,7 @@ static void use(struct tt_str name, struct peer *peer, const struct peers_own *o
     peer->is_used = r == TT_OK;
     peer->is_changed = r != TT_OK;
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "network", "the pods of a node cannot be reached yet",
+        TT_LOG(TT_LOG_WARN, "network", "failed to add the route to a node's pods; will retry",
                TT_F_STR("name", name), TT_F_ERR(&err));
     }
 }
@@ -120,9 +120,9 @@ static void refuse(struct tt_str name, struct peer *peer, struct tt_str owner)
 {
     char text[128];
     if (!peer->is_refused) {
-        (void)snprintf(text, sizeof text, "range or address of node %.*s", TT_STR_ARG(owner));
+        (void)snprintf(text, sizeof text, "CIDR or address is in use by node %.*s", TT_STR_ARG(owner));
         TT_LOG(TT_LOG_WARN, "network",
-               "the pods of a node are not reached: its Node says what another one has",
+               "the pods of a node are unreachable: its Node conflicts with another node",
                TT_F_STR("name", name), TT_F_C("err", text));
     }
     peer->is_refused = true;

@@ -19,14 +19,14 @@ static int read_plugin(struct tt_buf *ret_program, struct tt_err *err)
     char path[PATH_SIZE];
     ssize_t size = readlink("/proc/self/exe", path, sizeof path - sizeof "/tutti-cni");
     if (size <= 0) {
-        return TT_FAIL_ERRNO(err, errno, "find this program's directory");
+        return TT_FAIL_ERRNO(err, errno, "find the directory of this executable");
     }
     path[size] = '\0';
     char *slash = strrchr(path, '/');
     TT_ASSERT(slash != NULL);
     (void)snprintf(slash, sizeof "/tutti-cni", "/tutti-cni");
     int r = tt_file_read(path, PROGRAM_MAX, ret_program, err);
-    return r == TT_OK ? r : TT_WRAP(err, r, "the network plugin that belongs to this program");
+    return r == TT_OK ? r : TT_WRAP(err, r, "read the bundled CNI plugin");
 }
 
 /* Writes the executable unless an identical one is already installed. */

@@ -58,14 +58,14 @@ static int add_pair(struct netlink *node, const struct pod_link *link, struct tt
     netlink_nest_end(node, other);
     netlink_nest_end(node, data);
     netlink_nest_end(node, info);
-    return netlink_send(node, "make the pod's link", err);
+    return netlink_send(node, "create the pod's veth pair", err);
 }
 
 static int set_up(struct netlink *netlink, int index, struct tt_err *err)
 {
     const struct ifinfomsg up = {.ifi_index = index, .ifi_flags = IFF_UP, .ifi_change = IFF_UP};
     netlink_begin(netlink, RTM_NEWLINK, 0, &up, sizeof up);
-    return netlink_send(netlink, "set an interface of the pod up", err);
+    return netlink_send(netlink, "bring up a pod interface", err);
 }
 
 static int add_neighbour(struct netlink *netlink, int index, uint32_t address, struct tt_err *err)
@@ -78,7 +78,7 @@ static int add_neighbour(struct netlink *netlink, int index, uint32_t address, s
                   sizeof neighbour);
     netlink_u32(netlink, NDA_DST, htonl(address));
     netlink_attr(netlink, NDA_LLADDR, mac, sizeof mac);
-    return netlink_send(netlink, "enter the other end of the pod's link", err);
+    return netlink_send(netlink, "add a neighbour entry for the pod's veth pair", err);
 }
 
 /* Adds a host route to `address` through the interface `index`. */
@@ -119,7 +119,7 @@ static int add_address(struct netlink *netlink, int index, uint32_t address, str
     netlink_begin(netlink, RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, &message, sizeof message);
     netlink_u32(netlink, IFA_LOCAL, htonl(address));
     netlink_u32(netlink, IFA_ADDRESS, htonl(address));
-    return netlink_send(netlink, "give the pod its address", err);
+    return netlink_send(netlink, "assign the pod's address", err);
 }
 
 /* Looks up the pod-side interface index by name; netlink reports it only as IFLA_LINK. */
@@ -159,7 +159,7 @@ static int let_loopback_out(struct netlink *node, int index, struct tt_err *err)
     netlink_nest_end(node, settings);
     netlink_nest_end(node, family);
     netlink_nest_end(node, families);
-    return netlink_send(node, "let the node's own packets to the pod", err);
+    return netlink_send(node, "enable route_localnet on the pod's veth pair", err);
 }
 
 static int fill(struct netlink *node, const struct pod_link *link, struct tt_err *err)
@@ -208,7 +208,7 @@ int pod_link_remove(const char *name, struct tt_err *err)
     }
     netlink_begin(&node, RTM_DELLINK, 0, &any, sizeof any);
     netlink_text(&node, IFLA_IFNAME, name);
-    r = netlink_send(&node, "remove the pod's link", err);
+    r = netlink_send(&node, "delete the pod's veth pair", err);
     netlink_close(&node);
     return r != TT_OK && if_nametoindex(name) == 0 ? TT_OK : r; /* deleted with its namespace */
 }

@@ -76,7 +76,7 @@ int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, s
         int r = tt_map_set(ruleset->sections, key, section, err);
         if (r != TT_OK) {
             section_free(section);
-            return TT_WRAP(err, r, "the node's packet rules");
+            return TT_WRAP(err, r, "add a section to the nftables ruleset");
         }
     }
     want(section, tt_str_xdup(add), tt_str_xdup(remove));
@@ -99,7 +99,7 @@ void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name)
 static int run_with(struct nft_ctx *nft, const char *commands, struct tt_err *err)
 {
     if (nft_ctx_buffer_error(nft) != 0 || nft_ctx_buffer_output(nft) != 0) {
-        return TT_FAIL(err, TT_ENOMEM, "nftables cannot be used");
+        return TT_FAIL(err, TT_ENOMEM, "failed to initialize nftables");
     }
     if (nft_run_cmd_from_buffer(nft, commands) == 0) {
         return TT_OK;
@@ -115,14 +115,14 @@ static int run_with(struct nft_ctx *nft, const char *commands, struct tt_err *er
 static int run(const struct tt_buf *commands, struct tt_err *err)
 {
     if (!tt_buf_ok(commands)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the node's packet rules are too many");
+        return TT_FAIL(err, TT_ETOOLARGE, "the nftables ruleset exceeds the size limit");
     }
     if (commands->len == 0) {
         return TT_OK;
     }
     struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
     if (nft == NULL) {
-        return TT_FAIL(err, TT_ENOMEM, "nftables cannot be used");
+        return TT_FAIL(err, TT_ENOMEM, "failed to initialize nftables");
     }
     int r = run_with(nft, commands->ptr, err);
     nft_ctx_free(nft);

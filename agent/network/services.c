@@ -515,7 +515,7 @@ static int put_rules(const struct service *service, struct ruleset *rules, const
     }
     tt_buf_str(&remove, tt_buf_view(&chains));
     if (!tt_buf_ok(&add) || !tt_buf_ok(&remove)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "service %s leads to too many places", service->key);
+        return TT_FAIL(err, TT_ETOOLARGE, "service %s has too many endpoints", service->key);
     }
     return ruleset_put(rules, "service", tt_str_c(service->key), tt_buf_view(&add),
                        tt_buf_view(&remove), err);

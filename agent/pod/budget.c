@@ -25,8 +25,7 @@ int budget_spend(struct budget *budget, uint64_t work, struct tt_err *err)
     if (work > budget->left) {
         budget->left = 0;
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "it takes too much work: the pod's lists are too long for how often they "
-                       "name each other, or what they name is too large");
+                       "the pod exceeds the processing limit: its lists have too many cross-references, or the referenced objects are too large");
     }
     budget->left -= work;
     return TT_OK;

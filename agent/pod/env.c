@@ -201,7 +201,7 @@ static int add_one(struct resolver *resolver, yyjson_val *item, struct tt_err *e
     } else if (path.len > 0) {
         r = env_field(resolver->context, path, resolver->arena, &value, err);
     } else {
-        r = TT_FAIL(err, TT_EBADREQUEST, "variable %.*s has a source that is not supported",
+        r = TT_FAIL(err, TT_EBADREQUEST, "variable %.*s has an unsupported source",
                     TT_STR_ARG(name));
     }
     return r != TT_OK ? r : add(resolver, keep(resolver->arena, name), value, err);

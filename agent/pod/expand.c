@@ -20,8 +20,7 @@ static int take(struct expander *expander, size_t size, struct tt_err *err)
 {
     if (size > expander->left) {
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "environment, command and arguments are longer than %d KiB together: no "
-                       "program can be started with them",
+                       "environment, command and arguments together exceed the exec limit of %d KiB",
                        EXPAND_TOTAL_MAX >> 10);
     }
     expander->left -= size;
@@ -34,13 +33,13 @@ int expander_add(struct expander *expander, const struct rt_env *variable, struc
     size_t size = name.len + strlen(variable->value) + 2; /* '=' and NUL */
     if (size > EXPAND_TEXT_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "the variable %.*s is longer than %d KiB: no program can be started with it",
+                       "variable %.*s exceeds the exec limit of %d KiB",
                        TT_STR_ARG(tt_str_head(name, 64)), EXPAND_TEXT_MAX >> 10);
     }
     int r = take(expander, size, err);
     if (r == TT_OK &&
         tt_map_set(expander->newest, name, (void *)(uintptr_t)variable, err) != TT_OK) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "a container has at most %d variables",
+        r = TT_FAIL(err, TT_ETOOLARGE, "a container may have at most %d variables",
                     EXPAND_VARIABLES_MAX);
     }
     return r;
@@ -100,8 +99,7 @@ int expander_value(const struct expander *expander, struct tt_str text, const ch
         tt_buf_ok(&out) ? tt_arena_strndup(expander->arena, out.ptr ? out.ptr : "", out.len) : NULL;
     if (copy == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "a text is longer than %d KiB with its $(NAMES) replaced: no program can be "
-                       "started with it",
+                       "a value exceeds the exec limit of %d KiB after $(NAME) expansion",
                        EXPAND_TEXT_MAX >> 10);
     }
     *ret_text = copy;

@@ -48,15 +48,15 @@ static int check_sysctl(const struct guards *guards, const struct pod *pod, stru
     bool is_net = begins_with_any(name, of_net, 1);
     const char *why = NULL;
     if (tt_str_find(name, '/') >= 0) {
-        why = "write it with dots instead of slashes";
+        why = "use dots instead of slashes";
     } else if (!is_ipc && !is_net) {
-        why = "it is the node's, not the pod's: set it on the node";
+        why = "it is not namespaced; set it on the node";
     } else if (is_net && pod->host_network) {
-        why = "with hostNetwork it would change the node's network";
+        why = "it would affect the node's network because of hostNetwork";
     } else if (is_ipc && yyjson_is_true(yyjson_obj_get(pod->spec, "hostIPC"))) {
-        why = "with hostIPC it would change the node";
+        why = "it would affect the node because of hostIPC";
     } else if (!tt_sysctl_is_safe(name) && !is_allowed(guards->unsafe_sysctls, name)) {
-        why = "it is not safe for other pods: the agent's --allowed-unsafe-sysctls lacks it";
+        why = "it is unsafe and not listed in the agent's --allowed-unsafe-sysctls";
     }
     return why == NULL ? TT_OK
                        : TT_FAIL(err, TT_EBADREQUEST, "sysctl \"%.*s\" is forbidden: %s",
@@ -71,14 +71,14 @@ int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err
     yyjson_val *sysctl;
     if (yyjson_is_false(yyjson_obj_get(pod->spec, "hostUsers"))) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "hostUsers: false: this node has no user namespaces for pods");
+                       "hostUsers: false is not supported: this node has no user namespaces for pods");
     }
     if (tt_str_eq_c(tt_json_get_str(pod->spec, "os.name"), "windows")) {
-        return TT_FAIL(err, TT_EBADREQUEST, "os: this node runs Linux, the pod wants Windows");
+        return TT_FAIL(err, TT_EBADREQUEST, "os: the pod requires Windows, but this node runs Linux");
     }
     if (tt_str_eq_c(tt_json_get_str(context, "supplementalGroupsPolicy"), "Strict")) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "supplementalGroupsPolicy: Strict: groups of the image cannot be left out");
+                       "supplementalGroupsPolicy: Strict is not supported: the image's groups cannot be excluded");
     }
     yyjson_arr_foreach(yyjson_obj_get(context, "sysctls"), index, count, sysctl)
     {
@@ -149,11 +149,11 @@ static int find_seccomp(const struct guards *guards, const struct pod_container 
     }
     int size = snprintf(path, sizeof path, "%s/seccomp/%.*s", guards->root, TT_STR_ARG(name));
     if (!is_below(name) || size >= (int)sizeof path) {
-        return TT_FAIL(err, TT_EBADREQUEST, "seccompProfile: \"%.*s\" is no path below %s/seccomp",
+        return TT_FAIL(err, TT_EBADREQUEST, "seccompProfile: \"%.*s\" is not a path under %s/seccomp",
                        TT_STR_ARG(tt_str_head(name, 64)), guards->root);
     }
     if (!tt_path_exists(path)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "seccompProfile: this node has no %s", path);
+        return TT_FAIL(err, TT_EBADREQUEST, "seccompProfile: %s does not exist on this node", path);
     }
     config->seccomp_profile = tt_arena_strndup(arena, path, (size_t)size);
     return config->seccomp_profile != NULL ? TT_OK

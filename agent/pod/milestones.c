@@ -59,7 +59,7 @@ void milestones_write(const char *root, const struct pod *pod, size_t index, con
         (void)close(fd); /* the record is validated when read */
     }
     if (size != RECORD_SIZE) {
-        TT_LOG(TT_LOG_WARN, "sync", "what a container has reached is not kept for a restart",
+        TT_LOG(TT_LOG_WARN, "sync", "failed to checkpoint the container's state",
                TT_F_C("name", pod->name), TT_F_C("container", pod->containers[index].name),
                TT_F_C("err", failed != 0 ? strerror(failed) : "no space"));
     }

@@ -85,7 +85,7 @@ static int read_pod(struct pod *pod, struct tt_str json, struct tt_err *err)
     size_t count = yyjson_arr_size(yyjson_obj_get(pod->spec, "containers"));
     size_t others = yyjson_arr_size(yyjson_obj_get(pod->spec, "ephemeralContainers"));
     if (count == 0 || count + pod->init_count > POD_CONTAINERS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a pod has 1 to %d containers, not %zu",
+        return TT_FAIL(err, TT_EBADREQUEST, "a pod must have 1 to %d containers, not %zu",
                        POD_CONTAINERS_MAX, count + pod->init_count);
     }
     pod->containers =
@@ -101,7 +101,7 @@ static int read_pod(struct pod *pod, struct tt_str json, struct tt_err *err)
     read_containers(pod, "ephemeralContainers", &(struct pod_container){.is_ephemeral = true});
     pod_objects_read(pod);
     if (pod->uid[0] == '\0' || pod->name[0] == '\0' || pod->namespace[0] == '\0') {
-        return TT_FAIL(err, TT_EBADREQUEST, "a pod has a namespace, a name and a uid");
+        return TT_FAIL(err, TT_EBADREQUEST, "a pod must have a namespace, a name and a uid");
     }
     return TT_OK;
 }

@@ -52,7 +52,7 @@ void pod_cache_put(const char *root, struct tt_str uid, struct tt_str json)
         failed = errno;
     }
     if (failed != 0) {
-        TT_LOG(TT_LOG_WARN, "agent", "a pod cannot be kept for a start without servers",
+        TT_LOG(TT_LOG_WARN, "agent", "failed to write a pod to the on-disk cache",
                TT_F_STR("name", uid), TT_F_C("err", strerror(failed)));
     }
 }

@@ -157,7 +157,7 @@ static struct entry *entry_of(struct refs *refs, enum pod_object_kind kind, stru
         return entry;
     }
     if (entry_new(refs, kind, ns, name, &entry, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "refs", "an object that a pod names cannot be watched",
+        TT_LOG(TT_LOG_WARN, "refs", "failed to watch an object that a pod references",
                TT_F_STR("namespace", ns), TT_F_STR("name", name), TT_F_ERR(&err));
         return NULL;
     }
@@ -255,16 +255,16 @@ int ref_find(const struct ref_source *source, const struct pod *pod, const struc
                                             TT_STR_ARG(query->name));
     case REF_NO_ROOM:
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "%s \"%.*s\": this node's pods name more than %d ConfigMaps and Secrets",
+                       "%s \"%.*s\": this node's pods reference more than %d ConfigMaps and Secrets",
                        kind, TT_STR_ARG(query->name), REFS_MAX);
     case REF_UNKNOWN:
         break;
     }
     if (pod->has_more_objects) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the pod names more than %d ConfigMaps and Secrets",
+        return TT_FAIL(err, TT_ETOOLARGE, "the pod references more than %d ConfigMaps and Secrets",
                        POD_OBJECTS_MAX);
     }
-    return TT_FAIL(err, TT_EBUSY, "%s \"%.*s\" is not known yet", kind, TT_STR_ARG(query->name));
+    return TT_FAIL(err, TT_EBUSY, "%s \"%.*s\" has not been fetched yet", kind, TT_STR_ARG(query->name));
 }
 
 int ref_handler(const struct ref_source *source, const struct pod *pod, struct tt_arena *arena,

@@ -108,7 +108,7 @@ static struct sync_pod *entry_of(struct sync *sync, struct tt_str uid)
     sp = TT_NEW(struct sync_pod);
     if (uid.len == 0 || uid.len >= sizeof sp->uid ||
         tt_map_set(sync->pods, uid, sp, NULL) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "sync", "a pod cannot be taken: bad uid or too many pods",
+        TT_LOG(TT_LOG_ERROR, "sync", "cannot track a pod: invalid uid or too many pods",
                TT_F_STR("name", uid));
         tt_free(sp);
         return NULL;
@@ -192,7 +192,7 @@ static void take_pod(struct sync *sync, struct tt_str json, bool is_cached)
         return;
     }
     if (pod_new(json, &pod, &err) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "sync", "a pod cannot be read: what runs of it goes on as it is",
+        TT_LOG(TT_LOG_ERROR, "sync", "failed to parse a pod; its containers are left unchanged",
                TT_F_ERR(&err));
         sync->is_blind = sync->is_blind || !is_cached;
         return;
@@ -343,7 +343,7 @@ static void listed(struct rt_call *call, const struct tt_err *err)
             adopt_unknown(sync);
         }
     } else {
-        TT_LOG(TT_LOG_DEBUG, "sync", "the runtime cannot be asked what it has", TT_F_ERR(err));
+        TT_LOG(TT_LOG_DEBUG, "sync", "failed to list the runtime's sandboxes and containers", TT_F_ERR(err));
     }
     if (sync->closing) {
         sync_free_when_done(sync);
@@ -435,7 +435,7 @@ static void want_refs(struct sync *sync)
 static void refuse(struct sync_pod *sp, const char *reason)
 {
     (void)snprintf(sp->refused_reason, sizeof sp->refused_reason, "%s", reason);
-    TT_LOG(TT_LOG_WARN, "sync", "a pod is refused", TT_F_C("namespace", sp->pod->namespace),
+    TT_LOG(TT_LOG_WARN, "sync", "pod rejected", TT_F_C("namespace", sp->pod->namespace),
            TT_F_C("name", sp->pod->name), TT_F_C("err", sp->refused_message));
     events_pod(sp->sync->config.events, (struct events_about){sp->pod, SIZE_MAX}, EVENTS_WARNING,
                reason, "%s", sp->refused_message);
@@ -511,8 +511,7 @@ static void admit(struct sync_pod *sp)
         refuse_room(sp, "OutOfmemory", "memory", wanted.memory, limits->memory - used.memory);
     } else if (clashes) {
         (void)snprintf(sp->refused_message, sizeof sp->refused_message,
-                       "Predicate NodePorts failed: another pod of the node has a port of it that "
-                       "this one wants");
+                       "Predicate NodePorts failed: another pod on the node uses a requested host port");
         refuse(sp, "NodePorts");
     }
 }

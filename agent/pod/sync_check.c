@@ -60,7 +60,7 @@ static void unhealthy(struct sync_pod *sp, const struct check_run *run, const ch
     slot->unhealthy_grace_s = number(spec_of(run->pod, run->index, run->kind),
                                      "terminationGracePeriodSeconds", (int64_t)run->pod->grace_s);
     (void)snprintf(slot->unhealthy_id, sizeof slot->unhealthy_id, "%s", slot->instance);
-    TT_LOG(TT_LOG_WARN, "sync", "a container is unhealthy and is restarted",
+    TT_LOG(TT_LOG_WARN, "sync", "restarting an unhealthy container",
            TT_F_C("namespace", sp->pod->namespace), TT_F_C("name", sp->pod->name),
            TT_F_C("container", sp->pod->containers[run->index].name),
            TT_F_C("verb", names[run->kind]), TT_F_C("err", message));

@@ -50,7 +50,7 @@ static int apply(struct files_job *job, struct tt_err *err)
 static void say_stale(const struct sync_pod *sp, const struct tt_err *err)
 {
     if (err->code != TT_EBUSY && err->code != TT_ENOTFOUND) {
-        TT_LOG(TT_LOG_WARN, "sync", "volumes cannot be brought up to date",
+        TT_LOG(TT_LOG_WARN, "sync", "failed to update a pod's volumes",
                TT_F_C("namespace", sp->pod ? sp->pod->namespace : ""),
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
     }
@@ -128,7 +128,7 @@ static void removed(struct files_job *job, const struct tt_err *err)
     struct sync_pod *sp = work->sp;
     sp->is_cleaning = false;
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "sync", "files of a pod cannot be removed yet", TT_F_C("name", sp->uid),
+        TT_LOG(TT_LOG_WARN, "sync", "failed to remove a pod's files; will retry", TT_F_C("name", sp->uid),
                TT_F_ERR(err));
         sp->clean_retry_ms = sync_mono_ms(sp->sync) + CLEAN_RETRY_MS;
     } else {

@@ -53,7 +53,7 @@ static int find_container(const struct rt_pod *seen, const struct sync_target *t
 {
     const struct rt_container *instance = rt_pod_container(seen, target->container, 0);
     if (instance == NULL || instance->state != RT_RUNNING) {
-        return TT_FAIL(err, TT_EBADREQUEST, "container %.*s of pod %.*s does not run",
+        return TT_FAIL(err, TT_EBADREQUEST, "container %.*s of pod %.*s is not running",
                        TT_STR_ARG(target->container), TT_STR_ARG(target->pod));
     }
     *ret_id = instance->id;
@@ -64,7 +64,7 @@ static int find_sandbox(const struct rt_pod *seen, const struct sync_target *tar
                         const char **ret_id, struct tt_err *err)
 {
     if (seen->sandbox_count == 0 || !seen->sandboxes[0].ready) {
-        return TT_FAIL(err, TT_EBADREQUEST, "pod %.*s does not run", TT_STR_ARG(target->pod));
+        return TT_FAIL(err, TT_EBADREQUEST, "pod %.*s is not running", TT_STR_ARG(target->pod));
     }
     *ret_id = seen->sandboxes[0].id;
     return TT_OK;

@@ -22,7 +22,7 @@ static void report_done(void *ctx, int status, struct tt_str answer, const struc
         return;
     }
     if (err != NULL && status != 404 && status != 409) {
-        TT_LOG(TT_LOG_WARN, "sync", "a pod's status cannot be written yet",
+        TT_LOG(TT_LOG_WARN, "sync", "failed to update a pod's status; will retry",
                TT_F_C("namespace", sp->pod ? sp->pod->namespace : ""),
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
         tt_buf_reset(&sp->sent); /* forces a resend */
@@ -181,7 +181,7 @@ static void delete_done(void *ctx, int status, struct tt_str answer, const struc
     }
     bool failed = err != NULL && status != 404 && status != 409;
     if (failed) {
-        TT_LOG(TT_LOG_WARN, "sync", "a stopped pod cannot be deleted yet",
+        TT_LOG(TT_LOG_WARN, "sync", "failed to delete a stopped pod; will retry",
                TT_F_C("namespace", sp->pod ? sp->pod->namespace : ""),
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
     }

@@ -51,7 +51,7 @@ static int rename_log(struct files_job *job, struct tt_err *err)
 static void reopened(struct rt_call *call, const struct tt_err *err)
 {
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "sync", "a log cannot be opened anew", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "sync", "failed to reopen a container log", TT_F_ERR(err));
     }
     rotation_free(call->ctx);
 }
@@ -62,7 +62,7 @@ static void renamed(struct files_job *job, const struct tt_err *err)
     struct tt_err own;
     tt_err_init(&own);
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "sync", "a log cannot be rotated", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "sync", "failed to rotate a container log", TT_F_ERR(err));
     }
     rotation->call = (struct rt_call){
         .verb = RT_REOPEN_LOG, .id = rotation->id, .done = reopened, .ctx = rotation};

@@ -22,10 +22,10 @@ int sync_services_told(const struct sync_pod *sp, const struct network_question 
                        struct tt_err *err)
 {
     if (sp->sync->closing) {
-        return TT_FAIL(err, TT_ECANCELED, "the agent stops");
+        return TT_FAIL(err, TT_ECANCELED, "the agent is stopping");
     }
     if (!question->is_complete && !sp->is_cached) {
-        return TT_FAIL(err, TT_EBUSY, "the services are not known yet");
+        return TT_FAIL(err, TT_EBUSY, "services have not been synced yet");
     }
     return TT_OK; /* cached pods start with the last known state */
 }

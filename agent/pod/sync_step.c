@@ -129,7 +129,7 @@ static void step_failed(struct step *step, const char *reason, const struct tt_e
         delay_ms = 0; /* the dependency may have arrived meanwhile */
     }
     if (err->code != TT_ECANCELED) {
-        log_step(step, slot->is_early ? TT_LOG_DEBUG : TT_LOG_WARN, "a step failed", err);
+        log_step(step, slot->is_early ? TT_LOG_DEBUG : TT_LOG_WARN, "pod step failed", err);
     }
     slot->retry_ms = sync_wall_ms(sync) + delay_ms;
     step_free(step);
@@ -140,7 +140,7 @@ static void step_succeeded(struct step *step)
     if (step->action.verb == PLAN_START || step->action.verb == PLAN_PREPARE) {
         sync_slot_succeed(slot_of(step));
     }
-    log_step(step, TT_LOG_INFO, "a step is done", NULL);
+    log_step(step, TT_LOG_INFO, "pod step finished", NULL);
     step_free(step);
 }
 
@@ -149,7 +149,7 @@ static void start_call(struct step *step, const char *reason)
     const struct sync *sync = step->sp->sync;
     struct tt_err err;
     tt_err_init(&err);
-    int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent stops") /* the driver may be closing too */
+    int r = sync->closing ? TT_FAIL(&err, TT_ECANCELED, "the agent is stopping") /* the driver may be closing too */
                           : rt_start(sync->config.driver, &step->call, &err);
     if (r != TT_OK) {
         step_failed(step, reason, &err);
@@ -287,7 +287,7 @@ static void hook_less_stopped(struct rt_call *call, const struct tt_err *err)
     struct tt_err own;
     tt_err_init(&own);
     (void)err; /* it has exited, or the next plan stops it */
-    (void)TT_FAIL(&own, TT_EBADREQUEST, "the hook postStart failed");
+    (void)TT_FAIL(&own, TT_EBADREQUEST, "the postStart hook failed");
     step_failed(step, "PostStartHookError", &own);
 }
 
@@ -440,7 +440,7 @@ static int find_target(struct step *step, struct tt_err *err)
     const struct rt_pod seen = sync_seen(step->sp->sync, step->sp);
     const struct rt_container *instance = rt_pod_container(&seen, target, 0);
     if (instance == NULL || instance->state != RT_RUNNING) {
-        return TT_FAIL(err, TT_EBADREQUEST, "targetContainerName: container %.*s does not run",
+        return TT_FAIL(err, TT_EBADREQUEST, "targetContainerName: container %.*s is not running",
                        TT_STR_ARG(target));
     }
     step->container.target_id = tt_arena_strndup(step->arena, instance->id, strlen(instance->id));
@@ -499,7 +499,7 @@ static void services_told(struct network_question *question)
     }
     if (question->left_out > 0) {
         events_pod(step->sp->sync->config.events, about(step), EVENTS_WARNING, "ServicesLeftOut",
-                   "%zu services have no variables in container %s: it finds them by name",
+                   "Omitted the environment variables of %zu services from container %s; use their DNS names",
                    question->left_out, container_name(step));
     }
     start_container(step);
@@ -519,7 +519,7 @@ static void image_there(struct rt_call *call, const struct tt_err *err)
     struct tt_err canceled;
     tt_err_init(&canceled);
     if (err == NULL) {
-        (void)TT_FAIL(&canceled, TT_ECANCELED, "the agent stops");
+        (void)TT_FAIL(&canceled, TT_ECANCELED, "the agent is stopping");
         err = &canceled;
     }
     bool never = call->policy == RT_IMAGE_NEVER && err->code == TT_ENOTFOUND;
@@ -621,7 +621,7 @@ static void end_failed(struct step *step, const struct tt_err *err)
 {
     struct sync *sync = step->sp->sync;
     if (err->code != TT_ECANCELED) {
-        log_step(step, TT_LOG_WARN, "a step failed", err);
+        log_step(step, TT_LOG_WARN, "pod step failed", err);
     }
     slot_of(step)->end_retry_ms = sync_mono_ms(sync) + END_RETRY_MS;
     step_free(step);

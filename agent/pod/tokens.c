@@ -73,7 +73,7 @@ static void take_answer(struct entry *entry, struct tt_str answer, struct tt_err
     struct tt_str token = tt_json_get_str(root, "status.token");
     int64_t life_s = tt_json_get_i64(root, "spec.expirationSeconds", 0);
     if (token.len == 0 || life_s <= 0) {
-        (void)TT_FAIL(err, TT_ECORRUPT, "the servers answered without a token");
+        (void)TT_FAIL(err, TT_ECORRUPT, "the server's response contains no token");
         return;
     }
     uint64_t keep_ms = (uint64_t)life_s * 800; /* 80%, in ms */
@@ -104,7 +104,7 @@ static void answered(void *ctx, int status, struct tt_str answer, const struct t
     }
     if (failure.code != TT_OK) {
         entry->due_ms = tt_clock_ms(tokens->config.clock) + RETRY_MS;
-        TT_LOG(TT_LOG_WARN, "tokens", "a pod's token cannot be had now",
+        TT_LOG(TT_LOG_WARN, "tokens", "failed to obtain a pod's service account token; will retry",
                TT_F_C("namespace", entry->namespace), TT_F_C("name", entry->name),
                TT_F_ERR(&failure));
     }
@@ -213,7 +213,7 @@ static int get(void *ctx, const struct token_wish *wish, struct tt_str *ret_toke
         }
         return entry->failure.code;
     }
-    return TT_FAIL(err, TT_EBUSY, "the token of serviceaccount \"%.*s\" is not there yet",
+    return TT_FAIL(err, TT_EBUSY, "the token of serviceaccount \"%.*s\" is not available yet",
                    TT_STR_ARG(account_of(wish->pod)));
 }
 

@@ -31,7 +31,7 @@ static void command_done(struct rt_call *call, const struct tt_err *err)
     struct tt_err own;
     tt_err_init(&own);
     if (err == NULL && call->exit_code != 0) {
-        (void)TT_FAIL(&own, TT_EBADREQUEST, "the hook ended with code %d: %s", call->exit_code,
+        (void)TT_FAIL(&own, TT_EBADREQUEST, "the hook exited with code %d: %s", call->exit_code,
                       call->output);
         err = &own;
     }
@@ -67,7 +67,7 @@ static void answered(struct probe *probe, bool ok, const char *message)
     struct tt_err err;
     tt_err_init(&err);
     if (hook->is_canceled) {
-        (void)TT_FAIL(&err, TT_ECANCELED, "the agent stops");
+        (void)TT_FAIL(&err, TT_ECANCELED, "the agent is stopping");
     } else if (!ok && probe_http_status(tt_str(probe->answer, probe->answer_size)) == 0) {
         (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the hook's request failed: %s", message);
     }
@@ -93,7 +93,7 @@ static void pause_closed(struct tt_timer *timer)
     struct tt_err err;
     tt_err_init(&err);
     if (hook->is_canceled) {
-        (void)TT_FAIL(&err, TT_ECANCELED, "the agent stops");
+        (void)TT_FAIL(&err, TT_ECANCELED, "the agent is stopping");
     }
     finish(hook, hook->is_canceled ? &err : NULL);
 }

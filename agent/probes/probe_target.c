@@ -69,5 +69,5 @@ int probe_aim_http(struct probe *probe, const struct probe_about *about, yyjson_
     probe->is_tls = tt_str_eq_c(tt_json_get_str(get, "scheme"), "HTTPS");
     return tt_buf_ok(request)
                ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "path and headers are longer than 8 KiB");
+               : TT_FAIL(err, TT_ETOOLARGE, "path and headers exceed 8 KiB");
 }

@@ -129,7 +129,7 @@ static void status_seen(struct cri_op *op, const struct tt_err *err)
     const Tutti__Cri__RuntimeCondition *trouble = network_trouble((const void *)op->cri.reply);
     if (trouble != NULL) {
         (void)TT_FAIL(&own, TT_EUNAVAILABLE,
-                      "network is not ready: %s: %s (a pod with hostNetwork needs none)",
+                      "network is not ready: %s: %s (only hostNetwork pods can start)",
                       trouble->reason, trouble->message);
         cri_op_end(op, &own);
     } else if (run_sandbox(op, &own) != TT_OK) {
@@ -248,7 +248,7 @@ static void executed(struct cri_op *op, const struct tt_err *err)
     struct tt_err own;
     tt_err_init(&own);
     if (err != NULL && err->code == TT_ETOOLARGE) {
-        (void)TT_FAIL(&own, TT_ETOOLARGE, "the command printed more than %d KiB",
+        (void)TT_FAIL(&own, TT_ETOOLARGE, "the command's output exceeds %d KiB",
                       EXEC_OUTPUT_MAX >> 10);
         err = &own;
     }
@@ -490,7 +490,7 @@ int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver 
         path = tt_str_skip(path, 7);
     }
     if (path.len == 0 || path.ptr[0] != '/') {
-        return TT_FAIL(err, TT_EBADREQUEST, "--runtime-endpoint %s: give unix:///path/of/the.sock",
+        return TT_FAIL(err, TT_EBADREQUEST, "--runtime-endpoint %s: expected unix:///path/to/runtime.sock",
                        endpoint);
     }
     struct tt_http_client_config config = {.loop = loop,

@@ -30,7 +30,7 @@ static int start_exec(struct cri_op *op, struct tt_err *err)
     request.container_id = op->id;
     request.cmd = tt_arena_alloc(arena, (call->command_count + 1) * sizeof *request.cmd);
     if (request.cmd == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the command has too many words");
+        return TT_FAIL(err, TT_ETOOLARGE, "the command has too many arguments");
     }
     for (size_t i = 0; i < call->command_count; i++) {
         request.cmd[request.n_cmd++] = cri_text(call->command[i]);

@@ -251,7 +251,7 @@ static int read_query(struct stream *stream, const struct tt_http_request *reque
     }
     const struct tt_str *since = r == TT_OK ? tt_query_get(&query, "sinceTime") : NULL;
     if (since != NULL && !tt_time_parse(*since, &stream->filter.since_ms)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "sinceTime is no time");
+        r = TT_FAIL(err, TT_EBADREQUEST, "sinceTime is not a valid timestamp");
     }
     uint64_t now_ms = tt_clock_wall_ms(stream->server->config.clock);
     if (since_s > 0 && since_s < now_ms / 1000) {
@@ -264,7 +264,7 @@ static int find(struct stream *stream, const struct tt_uri_path *path, struct tt
 {
     char file[CRI_LOG_PATH_SIZE];
     if (path->count != 4) {
-        return TT_FAIL(err, TT_ENOTFOUND, "there is nothing here");
+        return TT_FAIL(err, TT_ENOTFOUND, "not found");
     }
     stream->query = (struct sync_log_query){.namespace = path->segment[1],
                                             .pod = path->segment[2],
@@ -280,7 +280,7 @@ static int find(struct stream *stream, const struct tt_uri_path *path, struct tt
     TT_ASSERT(directory != NULL);
     (void)snprintf(stream->path, sizeof stream->path, "%s/%s", directory + 1, file);
     return open_log(stream) ? TT_OK
-                            : TT_FAIL_ERRNO(err, errno, "the log %s cannot be read", stream->path);
+                            : TT_FAIL_ERRNO(err, errno, "read the log %s", stream->path);
 }
 
 static void begin(struct stream *stream)
@@ -301,11 +301,11 @@ static int check(const struct log_server *server, const struct tt_http_request *
                  struct tt_err *err)
 {
     if (request->method != TT_HTTP_GET) {
-        return TT_FAIL(err, TT_EMETHOD, "logs can only be read");
+        return TT_FAIL(err, TT_EMETHOD, "logs support only GET");
     }
     return server->stream_count < STREAMS_MAX
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "too many logs of this node are being read");
+               : TT_FAIL(err, TT_EBUSY, "too many concurrent log streams on this node");
 }
 
 static void on_request(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path)

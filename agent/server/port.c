@@ -41,9 +41,9 @@ static int check(const struct tt_http_exchange *ex, const struct port_service *s
 {
     const struct tt_peer_identity *peer = tt_http_peer(ex);
     if (peer == NULL || peer->role != TT_IDENTITY_SERVER) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "only servers of the cluster may ask");
+        return TT_FAIL(err, TT_EFORBIDDEN, "only the cluster's servers may access this port");
     }
-    return service != NULL ? TT_OK : TT_FAIL(err, TT_ENOTFOUND, "there is nothing here");
+    return service != NULL ? TT_OK : TT_FAIL(err, TT_ENOTFOUND, "not found");
 }
 
 static void on_request(void *ctx, struct tt_http_exchange *ex)

@@ -78,7 +78,7 @@ int session_query_parse(struct tt_str query, struct tt_arena *arena,
     const char **words = tt_arena_alloc(arena, count_parameters(query) * sizeof *words);
     struct tt_str value;
     if (words == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the command has too many words");
+        return TT_FAIL(err, TT_ETOOLARGE, "the command has too many arguments");
     }
     while (query.len > 0 && tt_str_cut(&query, '&', &value)) {
         struct tt_str name;

@@ -123,8 +123,7 @@ static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunne
     struct tt_str place;
     if (!tt_str_starts(rest, TT_STR("http://"))) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "the container runtime offers sessions at \"%s\": set "
-                       "enable_tls_streaming = false in its configuration",
+                       "the container runtime's streaming URL \"%s\" is not plain HTTP: set enable_tls_streaming = false in its configuration",
                        url);
     }
     rest = tt_str_skip(rest, 7);
@@ -186,7 +185,7 @@ static int check_room(const struct sessions *sessions, size_t most, struct tt_er
 {
     return sessions->count <= most
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "there are %zu sessions on this node", most);
+               : TT_FAIL(err, TT_EBUSY, "this node's limit of %zu sessions is reached", most);
 }
 
 /* ---- /connect ---- */
@@ -199,7 +198,7 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
     uint64_t port = 0;
     if (path->count != 4 || !tt_str_to_u64(path->segment[3], &port) || port == 0 ||
         port > UINT16_MAX || tt_http_request(session->ex)->upgrade.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "/connect/NAMESPACE/POD/PORT, with an upgrade");
+        return TT_FAIL(err, TT_EBADREQUEST, "expected an upgrade request for /connect/NAMESPACE/POD/PORT");
     }
     const struct sync_target target = {.namespace = path->segment[1], .pod = path->segment[2]};
     int r = check_room(sessions, REQUESTS_MAX, err);
@@ -226,7 +225,7 @@ static int open_session(struct session *session, enum rt_session_kind kind,
     struct session_query query = {.session = {.kind = kind}};
     bool has_container = kind != RT_SESSION_PORTS;
     if (path->count != (has_container ? 4 : 3)) {
-        return TT_FAIL(err, TT_ENOTFOUND, "there is nothing here");
+        return TT_FAIL(err, TT_ENOTFOUND, "not found");
     }
     if (request->upgrade.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "a session needs an upgrade to SPDY or WebSocket");

@@ -190,7 +190,7 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
     task->name = tt_str_xdup(name);
     tt_buf_init(&task->live, LIVE_SIZE_MAX);
     if (tt_map_set(deliver->tasks, name, task, &err) != TT_OK) {
-        TT_LOG(TT_LOG_ERROR, "site", "home has more for this site than it takes", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_ERROR, "site", "the hub has too many Deliveries for this site", TT_F_ERR(&err));
         task_free(task);
         return NULL;
     }
@@ -263,14 +263,14 @@ static void workload_changed(void *ctx, enum tt_informer_change change,
 static void home_trouble(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
-    TT_LOG(TT_LOG_WARN, "site", "home does not say what it wants now; what runs goes on",
+    TT_LOG(TT_LOG_WARN, "site", "failed to watch Deliveries on the hub; workloads keep running",
            TT_F_ERR(err));
 }
 
 static void here_trouble(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries; the error names the kind */
-    TT_LOG(TT_LOG_WARN, "site", "what home placed in this cluster cannot be watched now",
+    TT_LOG(TT_LOG_WARN, "site", "failed to watch delivered objects in the local cluster",
            TT_F_ERR(err));
 }
 

@@ -55,7 +55,7 @@ static void send_or_end(struct run *run, struct tt_api_client *client,
         return;
     }
     if (err.code != TT_ECANCELED) {
-        TT_LOG(TT_LOG_WARN, "site", "a delivery has to wait", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to send a request for a Delivery; will retry", TT_F_ERR(&err));
     }
     end(run, DELIVER_AGAIN);
 }
@@ -76,7 +76,7 @@ static void told(void *ctx, int status, struct tt_str answer, const struct tt_er
     (void)answer; /* unused */
     *run->order.told = err == NULL ? run->report_hash : ~run->report_hash;
     if (err != NULL && err->code != TT_ECANCELED) {
-        TT_LOG(TT_LOG_WARN, "site", "home cannot be told of a delivery", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to report a Delivery's status to the hub", TT_F_ERR(err));
     }
     end(run, err != NULL ? DELIVER_AGAIN : result_of(run));
 }
@@ -156,7 +156,7 @@ static bool is_done(struct run *run, int status, const struct tt_err *err)
         return false;
     }
     if (err->code != TT_ECANCELED && status != 409) {
-        TT_LOG(TT_LOG_WARN, "site", "this cluster does not take a delivery yet", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to apply a Delivery to the local cluster; will retry", TT_F_ERR(err));
     }
     end(run, DELIVER_AGAIN);
     return false;
@@ -239,7 +239,7 @@ static void delete_object(struct run *run, struct tt_str live)
     yyjson_doc *doc = NULL;
     TT_AUTO_BUF struct tt_buf body;
     if (tt_json_read(run->arena, live, &doc, NULL) != TT_OK) {
-        refuse(run, "the object here cannot be read");
+        refuse(run, "failed to parse the object at the site");
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
@@ -281,7 +281,7 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
         tell(run, "Removed");
         break;
     case DELIVER_FOREIGN:
-        refuse(run, "the site has an object of this name that is its own");
+        refuse(run, "an object with this name exists at the site and is not owned by the hub");
         break;
     }
 }
@@ -372,14 +372,14 @@ static const char *check(struct run *run)
     run->ns = tt_json_get_str(object, "metadata.namespace");
     run->name = tt_json_get_str(object, "metadata.name");
     if (run->kind == NULL || run->ns.len == 0 || run->name.len == 0) {
-        return "this site does not take such objects, or not without namespace and name";
+        return "this site does not accept this kind, or the object has no namespace or name";
     }
     const char *expected = tt_arena_printf(run->arena, "%.*s.%s.%.*s", TT_STR_ARG(run->ns),
                                            run->placed->plural, TT_STR_ARG(run->name));
     return expected != NULL &&
                    tt_str_eq_c(tt_json_get_str(run->delivery, "metadata.name"), expected)
                ? NULL
-               : "the Delivery must be called NAMESPACE.TYPE.NAME after its object";
+               : "the Delivery must be named NAMESPACE.TYPE.NAME after its object";
 }
 
 void deliver_run(const struct deliver_order *order)

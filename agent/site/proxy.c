@@ -118,14 +118,13 @@ static void answer_failure(struct errand *errand, const struct tt_err *err);
 static int explain_cut(const struct errand *errand, struct tt_err *own)
 {
     if (!errand->question.is_change) {
-        return TT_FAIL(own, TT_ETIMEOUT, "the answer is too large for the way: ask for less");
+        return TT_FAIL(own, TT_ETIMEOUT, "the response is too large to send to the hub in time: request less data");
     }
     return errand->is_heard
                ? TT_FAIL(own, TT_ETIMEOUT,
-                         "the site has dealt with the change, but its answer is too large for the "
-                         "way: look at what is there")
+                         "the site processed the write, but its response is too large to send to the hub in time: check the object's state")
                : TT_FAIL(own, TT_EUNAVAILABLE,
-                         "the site did not begin the change: it was not made");
+                         "the site did not start the write: it was not applied");
 }
 
 /* Finishes a relay. If the upload timed out, sends a short error, since the hub would otherwise
@@ -135,7 +134,7 @@ static void answered(struct tt_api_call *call, const struct tt_err *err)
     struct errand *errand = call->ctx;
     struct tt_err own;
     if (err != NULL && err->code != TT_ECANCELED) {
-        TT_LOG(TT_LOG_DEBUG, "site", "home did not take an answer", TT_F_ERR(err));
+        TT_LOG(TT_LOG_DEBUG, "site", "failed to send a response to the hub", TT_F_ERR(err));
     }
     if (err != NULL && err->code == TT_ETIMEOUT && !errand->is_cut) {
         tt_err_init(&own);
@@ -217,7 +216,7 @@ static void take_warning(struct tt_api_call *call, struct tt_str text)
 static int explain_change(const struct errand *errand, const struct tt_err *err, struct tt_err *own)
 {
     if (!tt_buf_ok(&errand->answer)) {
-        return TT_FAIL(own, TT_ETOOLARGE, "the change was made, but the answer has over %d MiB",
+        return TT_FAIL(own, TT_ETOOLARGE, "the write was applied, but the response exceeds %d MiB",
                        ANSWER_SIZE_MAX >> 20);
     }
     if (!errand->is_heard) {
@@ -225,8 +224,7 @@ static int explain_change(const struct errand *errand, const struct tt_err *err,
         return err->code;
     }
     return TT_FAIL(own, TT_ETIMEOUT,
-                   "the site does not know what came of the change: it may or may not have been "
-                   "made (%s)",
+                   "the outcome of the write at the site is unknown: it may or may not have been applied (%s)",
                    tt_err_cause(err));
 }
 
@@ -236,11 +234,11 @@ static int explain(const struct errand *errand, const struct tt_err *err, struct
         return explain_change(errand, err, own);
     }
     if (!tt_buf_ok(&errand->answer)) {
-        return TT_FAIL(own, TT_ETOOLARGE, "the answer has more than %d MiB: ask for less at a time",
+        return TT_FAIL(own, TT_ETOOLARGE, "the response exceeds %d MiB: request less data at a time",
                        ANSWER_SIZE_MAX >> 20);
     }
     if (err->code == TT_ETIMEOUT) {
-        return TT_FAIL(own, TT_ETIMEOUT, "no whole answer within a second: ask for less at a time");
+        return TT_FAIL(own, TT_ETIMEOUT, "no complete response within one second: request less data at a time");
     }
     *own = *err;
     return err->code;
@@ -306,7 +304,7 @@ static void fetched(struct tt_api_call *call, const struct tt_err *err)
     struct tt_err own;
     tt_err_init(&own);
     if (err != NULL || errand->is_stale || errand->body.len != errand->question.size) {
-        (void)TT_FAIL(&own, TT_EUNAVAILABLE, "the change did not get to the site: it was not made");
+        (void)TT_FAIL(&own, TT_EUNAVAILABLE, "the write did not reach the site: it was not applied");
     } else if (ask_here(errand, &own) == TT_OK) {
         return;
     }
@@ -332,10 +330,10 @@ static int fetch_body(struct errand *errand, struct tt_err *err)
     struct proxy *proxy = line->proxy;
     size_t size = errand->question.size;
     if (proxy->change_count == CHANGES_MAX || size > BODIES_SIZE_MAX - proxy->body_size) {
-        return TT_FAIL(err, TT_EBUSY, "people of home make too many changes here at a time");
+        return TT_FAIL(err, TT_EBUSY, "too many concurrent writes from the hub at this site");
     }
     if (changes_of(proxy, errand->question.user) >= CHANGES_USER_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "this site makes %d changes of yours already",
+        return TT_FAIL(err, TT_EBUSY, "you already have %d writes in progress at this site",
                        CHANGES_USER_MAX);
     }
     proxy->change_count++;
@@ -367,10 +365,10 @@ static void ask(struct line *line, struct question *question)
     tt_buf_init(&errand->answer, ANSWER_SIZE_MAX);
     tt_buf_init(&errand->warnings, WARNINGS_SIZE_MAX);
     int r = ++proxy->asked_count > ASKED_MAX
-                ? TT_FAIL(&err, TT_EBUSY, "this site answers %d requests at a time", ASKED_MAX)
+                ? TT_FAIL(&err, TT_EBUSY, "this site's limit of %d concurrent requests is reached", ASKED_MAX)
                 : TT_OK;
     if (r == TT_OK && errand->question.is_stream) { /* start_stream had no free slot */
-        r = TT_FAIL(&err, TT_EBUSY, "home follows %d things here already", STREAMS_LINE_MAX);
+        r = TT_FAIL(&err, TT_EBUSY, "this site's limit of %d streams from the hub is reached", STREAMS_LINE_MAX);
     }
     if (r == TT_OK) {
         r = errand->question.is_change ? fetch_body(errand, &err) : ask_here(errand, &err);
@@ -440,7 +438,7 @@ static void take_line(struct line *line, struct tt_str text)
         return; /* keepalive */
     }
     if (question_parse(text, line->proxy->config.home_name, &question, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "site", "home asks what is not understood here", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "site", "received an invalid request from the hub", TT_F_ERR(&err));
         return;
     }
     if (question.is_gone) {
@@ -494,7 +492,7 @@ static void line_ended(struct tt_api_call *call, const struct tt_err *err)
         return;
     }
     if (!was_open && err != NULL) {
-        TT_LOG(TT_LOG_WARN, "site", "home cannot look into this site through this server",
+        TT_LOG(TT_LOG_WARN, "site", "failed to open the proxy channel to a hub server",
                TT_F_ERR(err));
     }
     tt_timer_start(&line->again, was_open ? LOST_MS : REFUSED_MS, 0);
@@ -513,7 +511,7 @@ static void open_line(struct tt_timer *timer)
                                       .done = line_ended,
                                       .ctx = line};
     if (tt_api_call_start(line->client, &line->call, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "site", "a line cannot be opened", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to open a proxy channel", TT_F_ERR(&err));
         tt_timer_start(&line->again, REFUSED_MS, 0);
     }
 }

@@ -63,7 +63,7 @@ static bool ask(struct report *report, struct tt_api_client *client, const struc
     tt_err_init(&err);
     report->is_busy = request_send(client, request, &err) == TT_OK;
     if (!report->is_busy) {
-        TT_LOG(TT_LOG_WARN, "site", "a request cannot be sent", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to send a request", TT_F_ERR(&err));
     }
     return report->is_busy;
 }
@@ -91,7 +91,7 @@ static int sum_up(struct tt_str list, struct sums *ret_sums, struct tt_err *err)
     size_t index, count;
     int r = tt_json_read(arena, list, &doc, err);
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "the list of nodes");
+        return TT_WRAP(err, r, "parse the node list");
     }
     sums.amounts[1].format = TT_QUANTITY_BINARY; /* memory */
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, node)
@@ -217,8 +217,8 @@ static void told(void *ctx, int status, struct tt_str answer, const struct tt_er
         err == NULL ? tt_clock_ms(report->config.clock) - report->told_ms + 1 : 0; /* never 0 */
     if (err != NULL && report->closed == NULL) {
         TT_LOG(TT_LOG_WARN, "site",
-               status == 404 ? "home knows no Site of this name: tuttictl site invite makes one"
-                             : "home cannot be told how this site is",
+               status == 404 ? "the hub has no Site with this name: create one with tuttictl site invite"
+                             : "failed to send the heartbeat to the hub",
                TT_F_ERR(err));
     }
     free_when_done(report);
@@ -240,7 +240,7 @@ static void listed(void *ctx, int status, struct tt_str answer, const struct tt_
         return;
     }
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "site", "this cluster does not say how it is", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "site", "failed to list the nodes of the local cluster", TT_F_ERR(err));
         return;
     }
     TT_AUTO_BUF struct tt_buf body;

@@ -43,7 +43,7 @@ static int read_change(yyjson_mut_val *root, struct question *question, struct t
     int r = tt_site_change_check(method, tt_json_mut_get_str(root, "type"),
                                  tt_json_mut_get_str(root, "key"), err);
     if (r != TT_OK || size < 0) {
-        return r ? r : TT_FAIL(err, TT_EBADREQUEST, "a body has a size");
+        return r ? r : TT_FAIL(err, TT_EBADREQUEST, "the body size is negative");
     }
     question->is_change = true;
     question->method = tt_str_xdup(method);
@@ -60,7 +60,7 @@ int question_parse(struct tt_str text, const char *home_name, struct question *r
     yyjson_mut_doc *doc = NULL;
     int r = tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "a question");
+        return TT_WRAP(err, r, "parse a hub request");
     }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     int64_t id = tt_json_mut_get_i64(root, "id", -1);
@@ -72,7 +72,7 @@ int question_parse(struct tt_str text, const char *home_name, struct question *r
     struct tt_str path = tt_json_mut_get_str(root, "path");
     struct tt_str accept = tt_json_mut_get_str(root, "accept");
     if (id < 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a question needs an id");
+        return TT_FAIL(err, TT_EBADREQUEST, "the request has no id");
     }
     struct question question = {.id = (uint64_t)id};
     r = tt_site_question_check(user, path, accept, err);
@@ -80,7 +80,7 @@ int question_parse(struct tt_str text, const char *home_name, struct question *r
     r = r ? r : read_change(root, &question, err);
     if (r != TT_OK) {
         question_fini(&question);
-        return TT_WRAP(err, r, "question %lld", (long long)id);
+        return TT_WRAP(err, r, "request %lld", (long long)id);
     }
     question.user = tt_xasprintf("site:%s/%.*s", home_name, TT_STR_ARG(user));
     question.group = tt_xasprintf("site:%s", home_name);
@@ -136,8 +136,7 @@ static bool advise_to_grant(const struct question *question, struct tt_str messa
         return false;
     }
     tt_buf_printf(text,
-                  "this site decides what %s may do here. Its administrators see how to allow it: "
-                  "tuttictl why --can %s %.*s %.*s",
+                  "this site controls the permissions of %s. Its administrators can see how to grant this one with: tuttictl why --can %s %.*s %.*s",
                   question->user, question->user, TT_STR_ARG(verb), TT_STR_ARG(resource));
     if (subresource.len > 0) {
         tt_buf_printf(text, " --subresource=%.*s", TT_STR_ARG(subresource));
@@ -158,8 +157,7 @@ bool question_advise(const struct question *question, struct tt_str refusal, str
     struct tt_str message = tt_json_get_str(yyjson_doc_get_root(doc), "message");
     if (tt_str_find_str(message, TT_STR("\" cannot impersonate resource ")) >= 0) {
         tt_buf_printf(text,
-                      "this site has not let %s in: its administrators name whom its link speaks "
-                      "for, see \"Looking into a site\" in docs/guides/sites/sites.md",
+                      "this site does not admit %s: its administrators must allow the site agent to impersonate that user; see docs/guides/sites/sites.md",
                       question->user);
         return true;
     }
@@ -176,8 +174,8 @@ void question_log(const struct question *question, int status)
     bool is_session = question->upgrade != NULL;
     if ((question->is_change || is_session) && tt_str_cut(&rest, '?', &path)) {
         TT_LOG(TT_LOG_INFO, "site",
-               is_session ? "somebody of home asked for a session"
-                          : "somebody of home asked for a change",
+               is_session ? "a hub user requested a session"
+                          : "a hub user requested a write",
                TT_F_C("user", question->user),
                TT_F_C("method", question->is_change ? question->method
                                 : question->is_post ? "POST"

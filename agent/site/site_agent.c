@@ -47,7 +47,7 @@ static void reload(struct side *side)
     bool changed = false;
     tt_err_init(&err);
     if (tt_tls_context_reload(side->tls, &changed, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "site", "new certificates cannot be used, the old ones stay",
+        TT_LOG(TT_LOG_WARN, "site", "failed to load the new certificates; keeping the current ones",
                TT_F_ERR(&err));
     } else if (changed) {
         TT_LOG(TT_LOG_INFO, "site", "certificates were reloaded",
@@ -93,7 +93,7 @@ static int open_tls(struct side *side, const struct link_side *options, struct t
                                          .alpn = "h2"};
     side->options = options;
     int r = tt_tls_context_new(&config, &side->tls, err);
-    return r == TT_OK ? r : TT_WRAP(err, r, "the certificate of %s", options->name);
+    return r == TT_OK ? r : TT_WRAP(err, r, "load the certificate of %s", options->name);
 }
 
 static int open_client(struct link *link, struct side *side, struct tt_err *err)
@@ -163,7 +163,7 @@ static void loop_started(void *ctx)
         tt_loop_stop(link->loop);
         return;
     }
-    TT_LOG(TT_LOG_INFO, "site", "the link runs", TT_F_C("name", link->name));
+    TT_LOG(TT_LOG_INFO, "site", "site agent started", TT_F_C("name", link->name));
     tt_service_tell("READY=1");
 }
 
@@ -234,7 +234,7 @@ static int read_owner(struct link *link, const struct link_side *home, struct tt
     }
     if (r == TT_OK && info.identity.role != TT_IDENTITY_SITE) {
         r = TT_FAIL(err, TT_EBADREQUEST,
-                    "%s is for %s, not for a site: tuttictl site join gets one", home->cert_path,
+                    "%s is for %s, not for a site: obtain one with tuttictl site join", home->cert_path,
                     info.identity.uri);
     }
     if (r == TT_OK) {

@@ -56,8 +56,7 @@ static int check_side(struct link_side *side, enum tt_role role, const char *opt
     }
     if (side->endpoint_count == 0 || side->pki == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s and its directory of certificates are required: see "
-                       "tuttid site --help",
+                       "%s and its certificate directory are required: see tuttid site --help",
                        option);
     }
     int size =
@@ -93,7 +92,7 @@ int link_options_parse(int argc, char **argv, struct link_options *ret, struct t
         return TT_FAIL(err, TT_EBADREQUEST, "--name is required: see tuttid site --help");
     }
     if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--log-level: debug, info, warn or error");
+        return TT_FAIL(err, TT_EBADREQUEST, "--log-level must be debug, info, warn or error");
     }
     r = check_side(&o->home, TT_IDENTITY_SITE, "--hub", err);
     return r == TT_OK ? check_side(&o->here, TT_IDENTITY_USER, "--server", err) : r;

@@ -199,7 +199,7 @@ int project_commit(const char *directory, const struct project_file *files, size
     char now[LINK_SIZE];
     for (size_t i = 0; i < count; i++) {
         if (!project_path_valid(files[i].path)) {
-            return TT_FAIL(err, TT_EBADREQUEST, "the path \"%s\" leaves its volume", files[i].path);
+            return TT_FAIL(err, TT_EBADREQUEST, "the path \"%s\" escapes its volume", files[i].path);
         }
     }
     content_name(files, count, name);

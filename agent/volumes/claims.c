@@ -152,7 +152,7 @@ void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_
     struct tt_err err;
     tt_err_init(&err);
     if (tt_json_read(arena, json, &doc, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "claims", "a volume cannot be read", TT_F_STR("name", name),
+        TT_LOG(TT_LOG_WARN, "claims", "failed to parse a persistent volume", TT_F_STR("name", name),
                TT_F_ERR(&err));
         return; /* keep the previous state */
     }
@@ -191,8 +191,7 @@ static int find(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed
     if (volume == NULL) {
         return TT_FAIL(
             err, TT_EBUSY,
-            "persistentvolumeclaim \"%.*s\" has no volume yet (a pod that names its node "
-            "itself does not make one)",
+            "persistentvolumeclaim \"%.*s\" has no volume yet (a pod that sets nodeName does not trigger provisioning)",
             TT_STR_ARG(claim));
     }
     if (!is_here(claims, volume)) {
@@ -243,7 +242,7 @@ static void told(void *ctx, int status, struct tt_str answer, const struct tt_er
     (void)answer; /* unused */
     bool is_known = err == NULL && status >= 200 && status < 300;
     if (!is_known) {
-        TT_LOG(TT_LOG_WARN, "claims", "the servers cannot be told yet that a volume is removed",
+        TT_LOG(TT_LOG_WARN, "claims", "failed to report the removal of a volume; will retry",
                TT_F_C("name", removal->name), TT_F_I64("status", status));
     }
     reach(removal, is_known ? TOLD : KEPT);
@@ -268,10 +267,10 @@ static int say(struct claims *claims, struct tt_str name, const char *reason,
                                     .ctx = ctx};
     struct tt_err err;
     tt_err_init(&err);
-    int r = claims->is_stopped ? TT_FAIL(&err, TT_EUNAVAILABLE, "the next start of the agent does")
+    int r = claims->is_stopped ? TT_FAIL(&err, TT_EUNAVAILABLE, "the agent is stopping")
                                : claims->config.send(claims->config.client, &request, &err);
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "claims", "the servers cannot be told of a volume yet",
+        TT_LOG(TT_LOG_WARN, "claims", "failed to update a volume's status; will retry",
                TT_F_STR("name", name), TT_F_ERR(&err));
     }
     return r;
@@ -296,13 +295,13 @@ static void removed(struct files_job *job, const struct tt_err *err)
 {
     struct removal *removal = job->ctx;
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "claims", "the directory of a volume cannot be removed yet",
+        TT_LOG(TT_LOG_WARN, "claims", "failed to remove a volume's directory; will retry",
                TT_F_C("name", removal->name), TT_F_ERR(err));
         reach(removal, KEPT);
         removal_free(removal);
         return;
     }
-    TT_LOG(TT_LOG_INFO, "claims", "the directory of a volume is removed",
+    TT_LOG(TT_LOG_INFO, "claims", "removed a volume's directory",
            TT_F_C("name", removal->name));
     tell(removal);
 }

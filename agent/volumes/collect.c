@@ -51,7 +51,7 @@ static int bytes_of(struct collector *collector, struct tt_str text, bool is_bas
     char *out = tt_arena_alloc(collector->arena, text.len + 1);
     ptrdiff_t size = out != NULL ? tt_base64_decode(text, out, text.len) : -1;
     if (size < 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a value of the volume is no base64");
+        return TT_FAIL(err, TT_EBADREQUEST, "a value in the volume is not valid base64");
     }
     *ret_bytes = tt_str(out, (size_t)size);
     return TT_OK;
@@ -229,7 +229,7 @@ static int add_sources(struct collector *collector, yyjson_val *sources, struct 
         } else if ((part = yyjson_obj_get(source, "serviceAccountToken")) != NULL) {
             r = add_token(collector, part, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST, "a projected source is not supported");
+            r = TT_FAIL(err, TT_EBADREQUEST, "unsupported projected volume source");
         }
         if (r != TT_OK) {
             return r;

@@ -48,5 +48,5 @@ int memory_fs_mount(const char *directory, const struct memory_fs_options *optio
     if (failed == EINVAL) {
         failed = mount_with(directory, options, "");
     }
-    return failed == 0 ? TT_OK : TT_FAIL_ERRNO(err, failed, "mount memory on %s", directory);
+    return failed == 0 ? TT_OK : TT_FAIL_ERRNO(err, failed, "mount tmpfs on %s", directory);
 }

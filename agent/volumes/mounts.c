@@ -89,7 +89,7 @@ static int sub_path_of(const struct planner *planner, yyjson_val *item, const ch
             return r;
         }
         if (strstr(path, "$(") != NULL) {
-            return TT_FAIL(err, TT_EBADREQUEST, "subPathExpr \"%.*s\" names an unknown variable",
+            return TT_FAIL(err, TT_EBADREQUEST, "subPathExpr \"%.*s\" references an undefined variable",
                            TT_STR_ARG(tt_str_head(expression, 128)));
         }
     } else if (plain.len > 0) {
@@ -101,7 +101,7 @@ static int sub_path_of(const struct planner *planner, yyjson_val *item, const ch
     *ret_path = path;
     return path[0] == '\0' || project_path_valid(path)
                ? TT_OK
-               : TT_FAIL(err, TT_EBADREQUEST, "subPath \"%.128s\" is no path below its volume",
+               : TT_FAIL(err, TT_EBADREQUEST, "subPath \"%.128s\" is not a path within its volume",
                          path);
 }
 
@@ -134,11 +134,11 @@ static int propagation_of(const struct planner *planner, yyjson_val *item, int *
     if (*ret_propagation == PROPAGATION_BOTH &&
         !yyjson_is_true(tt_json_get(own->spec, "securityContext.privileged"))) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "mountPropagation: Bidirectional is for privileged ones");
+                       "mountPropagation: Bidirectional requires a privileged container");
     }
     if (tt_str_eq_c(tt_json_get_str(item, "recursiveReadOnly"), "Enabled")) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "recursiveReadOnly: Enabled: mounts below a mount cannot be made read-only");
+                       "recursiveReadOnly: Enabled is not supported: submounts cannot be made read-only");
     }
     return TT_OK;
 }
@@ -425,9 +425,9 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
     }
     int r = fd >= 0           ? bind_fd(fd, part->target, err)
             : failed == EXDEV ? TT_FAIL(err, TT_EBADREQUEST,
-                                        "subPath \"%s\" leads out of its volume", part->sub_path)
+                                        "subPath \"%s\" escapes its volume", part->sub_path)
             : failed == ENOENT
-                ? TT_FAIL(err, TT_ENOTFOUND, "subPath \"%s\" is not in its volume", part->sub_path)
+                ? TT_FAIL(err, TT_ENOTFOUND, "subPath \"%s\" does not exist in its volume", part->sub_path)
                 : TT_FAIL_ERRNO(err, failed, "subPath \"%s\"", part->sub_path);
     if (fd >= 0) {
         (void)close(fd); /* the mount keeps a reference */

@@ -46,7 +46,7 @@ int unmount_all_at(const char *path, struct tt_err *err)
                        : TT_FAIL_ERRNO(err, failed, "unmount %s", path);
         }
     }
-    return TT_FAIL(err, TT_EBUSY, "%s is mounted again and again", path);
+    return TT_FAIL(err, TT_EBUSY, "%s keeps being remounted", path);
 }
 
 /* Extracts the mount point from a mountinfo line, decoding its three-digit octal escapes. */

@@ -72,7 +72,7 @@ static int format(char out[VOLUMES_PATH_SIZE], struct tt_err *err, const char *f
 static int check_segment(const char *text, struct tt_err *err)
 {
     if (text[0] == '\0' || text[0] == '.' || strchr(text, '/') != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\" cannot be part of a path", text);
+        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\" is not a valid path segment", text);
     }
     return TT_OK;
 }
@@ -212,7 +212,7 @@ static int plan_volume(struct volumes *plan, const char *root, const struct env_
                context->claims.find != NULL) {
         r = plan_claim(plan, context, source, item, err);
     } else {
-        r = TT_FAIL(err, TT_EBADREQUEST, "its type is not supported");
+        r = TT_FAIL(err, TT_EBADREQUEST, "unsupported volume type");
     }
     return r != TT_OK ? TT_WRAP(err, r, "volume \"%.*s\"", TT_STR_ARG(name)) : TT_OK;
 }
@@ -324,7 +324,7 @@ static int apply_host_path(const char *path, const char *wanted, struct tt_err *
     }
     return fits(type, st.st_mode)
                ? TT_OK
-               : TT_FAIL(err, TT_EBADREQUEST, "hostPath %s is no %s", path, wanted);
+               : TT_FAIL(err, TT_EBADREQUEST, "hostPath %s is not a %s", path, wanted);
 }
 
 /* Applies fsGroup to the directory and, through setgid, to files that are created in it. */
@@ -358,8 +358,7 @@ static int make_claimed(const struct claimed *claimed, struct tt_err *err)
     }
     if (!claimed->is_new) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "its data is missing: %s was there before (is its disk mounted? to begin "
-                       "with an empty one, delete the claim)",
+                       "its data is missing: %s no longer exists (check that its disk is mounted, or delete the claim to start with an empty volume)",
                        claimed->directory);
     }
     r = tt_dir_make(top, PRIVATE_MODE, err);
@@ -373,7 +372,7 @@ static int make_claimed(const struct claimed *claimed, struct tt_err *err)
     uint64_t size_mib = (uint64_t)(claimed->size > 0 ? claimed->size : 0) >> 20;
     if (free_mib < size_mib) {
         return TT_FAIL(err, TT_ENOSPACE,
-                       "the claim asks for %llu MiB, and the node has %llu MiB free",
+                       "the claim requests %llu MiB, but the node has only %llu MiB free",
                        (unsigned long long)size_mib, (unsigned long long)free_mib);
     }
     r = tt_dir_make(claimed->directory, SHARED_MODE, err);

@@ -6,7 +6,7 @@ enum { OUT_MAX = 16 };
 
 int tt_ask_busy(struct tt_err *err)
 {
-    return TT_FAIL(err, TT_EBUSY, "too many requests wait for webhooks, please try again later");
+    return TT_FAIL(err, TT_EBUSY, "too many requests are waiting for webhooks, please try again later");
 }
 
 static void take_back(struct tt_asking *asking, struct tt_webhook_call *call)
@@ -68,5 +68,5 @@ int tt_ask(struct tt_asking *asking, struct tt_err *err)
         return TT_OK;
     }
     return left_ms(asking) > 0 ? tt_ask_busy(err)
-                               : TT_FAIL(err, TT_ETIMEOUT, "webhooks took too long to decide");
+                               : TT_FAIL(err, TT_ETIMEOUT, "timed out waiting for admission webhooks");
 }

@@ -12,7 +12,7 @@ int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_express
     struct tt_cel **items = count > 0 ? tt_arena_alloc(arena, count * sizeof *items) : NULL;
     int r = TT_OK;
     if (count > 0 && items == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "there are too many conditions");
+        return TT_FAIL(err, TT_ETOOLARGE, "too many match conditions");
     }
     yyjson_arr_foreach(list, i, n, condition)
     {
@@ -61,7 +61,7 @@ int tt_evaluate_truth(const struct tt_evaluation *evaluation, const struct tt_ce
     int r = tt_evaluate(evaluation, cel, &value, err);
     *ret_truth = r == TT_OK && value.type == TT_CEL_BOOL && value.truth;
     return r == TT_OK && value.type != TT_CEL_BOOL
-               ? TT_FAIL(err, TT_EINVALID, "it is neither true nor false")
+               ? TT_FAIL(err, TT_EINVALID, "the result is not a boolean")
                : r;
 }
 

@@ -31,7 +31,7 @@ int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint
         if (tt_str_eq(admission->compares[i].key, key)) {
             return admission->compares[i].mod_revision == mod_revision
                        ? TT_OK
-                       : TT_FAIL(err, TT_ECONFLICT, "%.*s changed meanwhile", TT_STR_ARG(key));
+                       : TT_FAIL(err, TT_ECONFLICT, "%.*s was modified concurrently", TT_STR_ARG(key));
         }
     }
     if (admission->compare_count == TT_ADMISSION_COMPARES_MAX) {
@@ -118,5 +118,5 @@ bool admission_may_do_everything(struct tt_admission *admission)
 int admission_refuse(struct tt_admission *admission, int code, const char *text, struct tt_err *err)
 {
     admission->reviews->refusal = tt_str_c(text);
-    return TT_FAIL(err, code, "%s", text != NULL ? text : "a webhook refuses the request");
+    return TT_FAIL(err, code, "%s", text != NULL ? text : "a webhook denied the request");
 }

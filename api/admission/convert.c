@@ -47,7 +47,7 @@ static const char *check(const struct tt_object *object, const struct tt_object 
 {
     if (!tt_str_eq(tt_json_mut_get_str(other->root, "apiVersion"), other->kind->api_version) ||
         !tt_str_eq(tt_json_mut_get_str(other->root, "kind"), other->kind->kind)) {
-        return "it answered with another version or kind";
+        return "it returned a different apiVersion or kind";
     }
     return tt_str_eq(tt_object_name(object), tt_object_name(other)) &&
                    tt_str_eq(tt_object_uid(object), tt_object_uid(other))
@@ -63,7 +63,7 @@ static int read_answer(struct tt_admission *admission, struct tt_object *object,
     struct tt_issues ignored;
     yyjson_doc *doc = NULL;
     if (call->code != TT_OK || tt_json_read(object->arena, call->answer, &doc, NULL) != TT_OK) {
-        return failed(admission, object, call->code ? call->message : "its answer is no JSON", err);
+        return failed(admission, object, call->code ? call->message : "its response is not valid JSON", err);
     }
     yyjson_val *response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");
     yyjson_val *list = yyjson_obj_get(response, "convertedObjects");
@@ -121,7 +121,7 @@ static int convert(struct tt_admission *admission, struct tt_object *object, str
     bool is_pending = false;
     int r = TT_OK;
     if (admission->reviews == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "nobody here can ask the conversion webhook for %.*s",
+        return TT_FAIL(err, TT_EUNAVAILABLE, "the conversion webhook for %.*s cannot be called in this context",
                        TT_STR_ARG(kind->kind));
     }
     for (size_t i = 0; r == TT_OK && i < kind->sibling_count; i++) {
@@ -132,7 +132,7 @@ static int convert(struct tt_admission *admission, struct tt_object *object, str
         r = r == TT_EPENDING ? TT_OK : r;
     }
     return r == TT_OK && is_pending
-               ? TT_FAIL(err, TT_EPENDING, "the conversion webhook has to be asked first")
+               ? TT_FAIL(err, TT_EPENDING, "waiting for the conversion webhook")
                : r;
 }
 

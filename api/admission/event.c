@@ -38,15 +38,15 @@ static int check_about(const struct tt_admission *admission, const struct tt_obj
         return tt_str_eq_c(tt_object_namespace(event), "default")
                    ? TT_OK
                    : forbid(admission, event,
-                            "may only report about itself in the namespace \"default\"", err);
+                            "may only report events about itself in the namespace \"default\"", err);
     }
     if (!tt_str_eq_c(kind, "Pod") || ns.len == 0 ||
         !tt_auth_pod_on_node(admission->version, ns, name, node)) {
-        return forbid(admission, event, "may only report about itself and its pods", err);
+        return forbid(admission, event, "may only report events about itself and its pods", err);
     }
     return tt_str_eq(ns, tt_object_namespace(event))
                ? TT_OK
-               : forbid(admission, event, "may only report about a pod in the pod's namespace",
+               : forbid(admission, event, "may only report events about a pod in the pod's namespace",
                         err);
 }
 
@@ -133,14 +133,13 @@ int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_ob
     about = tt_str_head(about, NAME_PREFIX_MAX);
     if (!tt_str_starts(name, about) || !tt_str_starts(tt_str_skip(name, about.len), TT_STR("."))) {
         return forbid(admission, event,
-                      "may only report Events named after their object, a dot and a suffix", err);
+                      "may only report Events named <object name>.<suffix>", err);
     }
     uint64_t count =
         tt_version_count_range(admission->version, tt_buf_view(&from), tt_buf_view(&to));
     if (count >= EVENTS_MAX) {
         return forbid(admission, event,
-                      "has reported 128 Events about this object already: the oldest go after an "
-                      "hour",
+                      "has reached the limit of 128 Events for this object: the oldest expire after an hour",
                       err);
     }
     return take_turn(admission, err);

@@ -75,7 +75,7 @@ int tt_admit_grant(const struct tt_admission *admission, const struct tt_object 
 {
     struct tt_str only_name = admission->grant.only_name;
     if (only_name.len > 0 && !tt_str_eq(tt_object_name(object), only_name)) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "%s is forbidden: node \"%.*s\" may only write its own",
+        return TT_FAIL(err, TT_EFORBIDDEN, "%s is forbidden: node \"%.*s\" may only modify its own object",
                        admission_title(object, admission->arena), TT_STR_ARG(only_name));
     }
     return tt_admit_own_event(admission, object, err);
@@ -188,7 +188,7 @@ static int check_report(const struct tt_object *object, struct tt_err *err)
     }
     return tt_buf_ok(&text)
                ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "a site may say at most %d bytes of %s",
+               : TT_FAIL(err, TT_ETOOLARGE, "a site may report at most %d bytes of status for %s",
                          (int)SITE_STATUS_SIZE_MAX, admission_title(object, object->arena));
 }
 

@@ -24,7 +24,7 @@ static void *room(struct tt_arena *arena, size_t size, struct tt_err *err)
     if (found != NULL) {
         memset(found, 0, size);
     } else {
-        (void)TT_FAIL(err, TT_ETOOLARGE, "there are too many policies");
+        (void)TT_FAIL(err, TT_ETOOLARGE, "too many admission policies");
     }
     return found;
 }
@@ -202,7 +202,7 @@ static int set_params(struct tt_admission *admission, const struct tt_policy_bin
         admission->kinds, tt_json_get_str(kind, "apiVersion"), tt_json_get_str(kind, "kind"));
     if (found == NULL || tt_kind_is_sealed(found)) {
         return TT_FAIL(err, TT_EINVALID, "failed to configure binding: its paramKind %s",
-                       found == NULL ? "is not known" : "holds secrets");
+                       found == NULL ? "is unknown" : "contains secrets");
     }
     struct tt_str ns = tt_json_get_str(where, "namespace");
     const struct tt_object_ref ref = {.group = found->group,

@@ -130,7 +130,7 @@ bool tt_webhook_call_to(struct tt_webhook_call *call, yyjson_val *client)
 
 static int no_memory(struct tt_err *err)
 {
-    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large for the webhooks that are asked");
+    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to send to admission webhooks");
 }
 
 int tt_reviews_want(struct tt_reviews *reviews, const struct tt_webhook_call *like,
@@ -138,7 +138,7 @@ int tt_reviews_want(struct tt_reviews *reviews, const struct tt_webhook_call *li
 {
     if (reviews->count == TT_REVIEW_QUESTIONS_MAX ||
         reviews->size + like->body.len > TT_REVIEW_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "there is too much to ask webhooks about");
+        return TT_FAIL(err, TT_ETOOLARGE, "webhook calls exceed the count or size limit");
     }
     struct tt_webhook_call *call = tt_webhook_call_new();
     if (wanted->is_secret) {
@@ -157,7 +157,7 @@ int tt_reviews_want(struct tt_reviews *reviews, const struct tt_webhook_call *li
     reviews->wanted = call;
     reviews->count++;
     reviews->size += call->body.len;
-    return TT_FAIL(err, TT_EPENDING, "webhook \"%.*s\" has to be asked first",
+    return TT_FAIL(err, TT_EPENDING, "waiting for webhook \"%.*s\"",
                    TT_STR_ARG(wanted->name));
 }
 
@@ -368,7 +368,7 @@ static int ask_one(struct tt_admission *admission, const struct tt_webhook *webh
     }
     return r || patch.len == 0
                ? r
-               : failed(admission, webhook, "it wants to change what cannot be changed here", err);
+               : failed(admission, webhook, "it returned a patch, but this request cannot be mutated", err);
 }
 
 /* Records all calls before waiting for any of them. A known rejection is returned immediately. */
@@ -385,7 +385,7 @@ static int ask_all(struct tt_admission *admission, const struct tt_review *revie
         is_pending |= r == TT_EPENDING;
         r = r == TT_EPENDING ? TT_OK : r;
     }
-    return r == TT_OK && is_pending ? TT_FAIL(err, TT_EPENDING, "webhooks have to be asked first")
+    return r == TT_OK && is_pending ? TT_FAIL(err, TT_EPENDING, "waiting for admission webhooks")
                                     : r;
 }
 

@@ -232,7 +232,7 @@ static const char *check_envelope(const struct tt_webhook_call *call, yyjson_val
         return "webhook response was absent";
     }
     if (is_v1 && !tt_str_eq(tt_json_get_str(response, "uid"), uid)) {
-        return "expected response.uid to be that of the request";
+        return "expected response.uid to match the request's uid";
     }
     return NULL;
 }
@@ -243,7 +243,7 @@ void review_read(struct tt_arena *arena, const struct tt_webhook_call *call,
     yyjson_doc *doc = NULL;
     if (tt_json_read(arena, call->answer, &doc, NULL) != TT_OK) {
         *ret_answer =
-            (struct review_answer){.problem = "the webhook's answer is no JSON that could be read"};
+            (struct review_answer){.problem = "webhook response is not valid JSON"};
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc), *response = yyjson_obj_get(root, "response");

@@ -83,10 +83,10 @@ int tt_item_text(const struct tt_item *item, const struct tt_sealer *sealer, str
         return TT_OK;
     }
     if (item->value.codec != TT_CODEC_SEALED) {
-        return TT_FAIL(err, TT_ECORRUPT, "the stored value is no object");
+        return TT_FAIL(err, TT_ECORRUPT, "the stored value is not an object");
     }
     if (!sealer) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "no key to open Secrets is configured");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "no key is configured to decrypt Secrets");
     }
     tt_arena_hold_secret(arena);
     struct tt_buf plain;
@@ -111,7 +111,7 @@ int tt_value_seal(const struct tt_sealer *sealer, struct tt_arena *arena, struct
     }
     TT_ASSERT(value->splice > 0 && value->splice < value->bytes.len);
     if (!sealer) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "no key to seal Secrets is configured");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "no key is configured to encrypt Secrets");
     }
     tt_arena_hold_secret(arena); /* it holds the plaintext */
     TT_AUTO_BUF struct tt_buf sealed;

@@ -76,7 +76,7 @@ static int check_one(const struct tt_token_source *source, const struct bound *b
         return r;
     }
     if (!object || !tt_str_eq(tt_json_get_str(object, "metadata.uid"), bound->object.uid)) {
-        return TT_FAIL(err, TT_ENOTFOUND, "the bearer token does not count: its %s is gone",
+        return TT_FAIL(err, TT_ENOTFOUND, "the bearer token is invalid: its %s was deleted",
                        bound->kind);
     }
     return TT_OK;

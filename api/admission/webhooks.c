@@ -67,7 +67,7 @@ static int read_item(struct reading *reading, const struct tt_item *item, struct
     }
     yyjson_val *list = yyjson_obj_get(yyjson_doc_get_root(doc), "webhooks");
     if (list != NULL && !grow(reading, yyjson_arr_size(list))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "there are too many webhooks");
+        return TT_FAIL(err, TT_ETOOLARGE, "too many webhooks");
     }
     yyjson_arr_foreach(list, i, n, root)
     {
@@ -105,7 +105,7 @@ int tt_webhooks_follow(struct tt_webhooks *webhooks, struct tt_version *version,
     int r = read_all(&reading, version, TT_STR(""), err);
     if (r) {
         tt_webhooks_fini(webhooks);
-        return TT_WRAP(err, r, "read the webhooks");
+        return TT_WRAP(err, r, "load admission webhooks");
     }
     return TT_OK;
 }
@@ -138,8 +138,7 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
                ? TT_OK
                : admission_refuse(admission, TT_EFORBIDDEN,
                                   tt_arena_printf(admission->arena,
-                                                  "the conditions of webhook \"%.*s\" cannot be "
-                                                  "worked out: %s",
+                                                  "cannot evaluate the matchConditions of webhook \"%.*s\": %s",
                                                   TT_STR_ARG(webhook->name), tt_err_cause(&why)),
                                   err);
 }
@@ -165,7 +164,7 @@ static int try_with(struct reading *reading, struct tt_version *version,
      * all. */
     r = read_all(reading, version, tt_buf_view(&key), NULL);
     const struct tt_item item = {.key = tt_buf_view(&key), .value = {.bytes = tt_buf_view(&text)}};
-    return r == TT_ETOOLARGE ? TT_FAIL(err, r, "all of them together need too much memory")
+    return r == TT_ETOOLARGE ? TT_FAIL(err, r, "the configurations together exceed the memory limit")
                              : read_item(reading, &item, err);
 }
 
@@ -180,7 +179,7 @@ int admission_webhooks_try(const struct tt_admission *admission, const struct tt
     tt_err_init(&why);
     int r = try_with(&reading, admission->version, object, &why);
     tt_webhooks_fini(&webhooks);
-    return r ? TT_FAIL(err, TT_EFORBIDDEN, "%s is forbidden: the servers could not read it: %s",
+    return r ? TT_FAIL(err, TT_EFORBIDDEN, "%s is forbidden: the servers would be unable to load it: %s",
                        admission_title(object, admission->arena), tt_err_cause(&why))
              : TT_OK;
 }

@@ -63,7 +63,7 @@ int tt_account_token_sign(const struct tt_token_key *key, const struct tt_accoun
     tt_buf_init(&claims, CLAIMS_SIZE_MAX);
     write_claims(&claims, key, token);
     if (!tt_buf_ok(&claims)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the token would be too long: fewer audiences");
+        return TT_FAIL(err, TT_ETOOLARGE, "the token would be too long: request fewer audiences");
     }
     return tt_jwt_sign(key->key, tt_buf_view(&claims), buf, err);
 }
@@ -72,7 +72,7 @@ int tt_account_token_sign(const struct tt_token_key *key, const struct tt_accoun
 
 static int refuse(struct tt_err *err, const char *why)
 {
-    return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token does not count: %s", why);
+    return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token is invalid: %s", why);
 }
 
 static struct tt_token_object object_of(yyjson_mut_val *claim, const char *member)
@@ -125,13 +125,13 @@ static int read_claims(yyjson_mut_val *claims, const struct tt_token_key *key,
     token->secret = object_of(own, "secret");
     token->node = object_of(own, "node");
     if (!tt_str_eq_c(token->issuer, key->issuer)) {
-        return refuse(err, "its issuer is not that of its key");
+        return refuse(err, "its issuer does not match its key");
     }
     if (issued_s < 0 || expires_s <= issued_s || token->ns.len == 0 ||
         token->account.name.len == 0 || token->account.uid.len == 0 ||
         !is_subject(tt_json_mut_get_text(claims, "sub"), token) ||
         !read_audiences(yyjson_mut_obj_get(claims, "aud"), token)) {
-        return refuse(err, "it is none of a ServiceAccount");
+        return refuse(err, "it is not a ServiceAccount token");
     }
     token->issued_s = (uint64_t)issued_s;
     token->expires_s = (uint64_t)expires_s;
@@ -145,7 +145,7 @@ static int check_times(const struct tt_account_token *token, uint64_t wall_ms, s
         return refuse(err, "it has expired");
     }
     if (now_s + TT_TOKEN_SKEW_S < token->issued_s) {
-        return refuse(err, "it is not valid yet (do the clocks agree?)");
+        return refuse(err, "it is not valid yet (check for clock skew)");
     }
     return TT_OK;
 }

@@ -24,7 +24,7 @@ static int decode(struct tt_arena *arena, struct tt_str part, struct tt_str *ret
     }
     ptrdiff_t size = tt_base64url_decode(part, out, part.len);
     if (size <= 0) {
-        return malformed(err, "a part is empty or no base64url");
+        return malformed(err, "a part is empty or not base64url");
     }
     *ret_bytes = tt_str(out, (size_t)size);
     return TT_OK;
@@ -36,7 +36,7 @@ static int read_object(struct tt_arena *arena, struct tt_str text, yyjson_mut_va
     yyjson_mut_doc *doc = NULL;
     if (tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK ||
         !yyjson_mut_is_obj(yyjson_mut_doc_get_root(doc))) {
-        return malformed(err, "a part is no JSON object");
+        return malformed(err, "a part is not a JSON object");
     }
     *ret_object = yyjson_mut_doc_get_root(doc);
     return TT_OK;
@@ -60,7 +60,7 @@ static int read_header(struct tt_arena *arena, struct tt_str part, struct tt_jwt
     jwt->key_id = tt_json_mut_get_str(header, "kid");
     if (!tt_str_eq_c(tt_json_mut_get_str(header, "alg"), "ES256") || jwt->key_id.len == 0 ||
         yyjson_mut_obj_get(header, "crit") != NULL) {
-        return malformed(err, "it is not signed by ES256 with a key that it names");
+        return malformed(err, "its header must specify ES256 and a key ID");
     }
     return TT_OK;
 }
@@ -76,10 +76,10 @@ int tt_jwt_parse(struct tt_arena *arena, struct tt_str text, struct tt_jwt *ret_
         return malformed(err, "it is too long");
     }
     if (!tt_str_cut(&rest, '.', &header) || !tt_str_cut(&rest, '.', &claims) || rest.len == 0) {
-        return malformed(err, "it has not three parts");
+        return malformed(err, "it does not have three parts");
     }
     if (tt_base64url_decode(rest, jwt.signature, sizeof jwt.signature) != sizeof jwt.signature) {
-        return malformed(err, "its signature has not the size of ES256's");
+        return malformed(err, "its signature has the wrong size for ES256");
     }
     jwt.signed_text = tt_str_head(text, header.len + 1 + claims.len);
     int r = read_header(arena, header, &jwt, err);
@@ -97,7 +97,7 @@ int tt_jwt_open(struct tt_arena *arena, const struct tt_jwt *jwt, const struct t
 {
     if (!tt_str_eq_c(jwt->key_id, tt_signing_key_id(key)) ||
         !tt_signing_key_verify(key, jwt->signed_text, jwt->signature)) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token's signature does not hold");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token's signature is invalid");
     }
     return read_object(arena, jwt->claims, ret_claims, err);
 }

@@ -211,7 +211,7 @@ static yyjson_val *read_row(struct tt_arena *arena, const struct tt_item *item)
     struct tt_err err;
     tt_err_init(&err);
     if (item->value.codec != TT_CODEC_JSON || tt_json_read(arena, item->value.bytes, &doc, &err)) {
-        TT_LOG(TT_LOG_WARN, "auth", "a role or binding cannot be read and gives no right",
+        TT_LOG(TT_LOG_WARN, "auth", "ignoring an unreadable role or binding",
                TT_F_STR("key", item->key), TT_F_ERR(&err));
         return NULL;
     }

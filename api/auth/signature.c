@@ -38,22 +38,22 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
     struct tt_str scheme, field;
     struct tt_signature out = {.key_id = TT_STR("")};
     if (!tt_str_cut(&rest, ' ', &scheme) || !tt_str_eq_c(scheme, ALGORITHM)) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "requests must be signed: " ALGORITHM);
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "requests must be signed with " ALGORITHM);
     }
     while (rest.len > 0 && tt_str_cut(&rest, ',', &field)) {
         field = tt_str_trim(field);
         if (!take(field, "Credential=", &out.scope) &&
             !take(field, "SignedHeaders=", &out.headers) &&
             !take(field, "Signature=", &out.digest)) {
-            return TT_FAIL(err, TT_EUNAUTHORIZED, "the Authorization header has an unknown part");
+            return TT_FAIL(err, TT_EUNAUTHORIZED, "the Authorization header has an unknown field");
         }
     }
     if (!tt_str_cut(&out.scope, '/', &out.key_id) || out.key_id.len == 0 || out.headers.len == 0 ||
         out.digest.len != (size_t)DIGEST_SIZE * 2) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "the Authorization header is not complete");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "the Authorization header is incomplete");
     }
     if (out.scope.len < DATE_SIZE || !tt_str_ends(out.scope, TT_STR(SCOPE_END))) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "signed for another service than states");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "the credential must be scoped to the service states");
     }
     *ret_signature = out;
     return TT_OK;
@@ -112,7 +112,7 @@ static int write_canonical(struct tt_buf *buf, const struct tt_signature *signat
     while (rest.len > 0 && tt_str_cut(&rest, ';', &name)) {
         struct tt_str value = tt_signature_header(request, name);
         if (value.ptr == NULL) {
-            return TT_FAIL(err, TT_EUNAUTHORIZED, "signed, but not there or there twice: %.*s",
+            return TT_FAIL(err, TT_EUNAUTHORIZED, "signed header is missing or duplicated: %.*s",
                            TT_STR_ARG(tt_str_head(name, 80)));
         }
         found += found < 3 && tt_str_eq_c(name, needed[found]); /* the list is sorted */
@@ -128,7 +128,7 @@ static int write_canonical(struct tt_buf *buf, const struct tt_signature *signat
     tt_buf_char(buf, '\n');
     tt_buf_str(buf, signature->headers);
     tt_buf_printf(buf, "\n%s", body);
-    return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_EUNAUTHORIZED, "too much is signed");
+    return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_EUNAUTHORIZED, "the signed headers exceed the size limit");
 }
 
 /* ---- verification ---- */
@@ -177,7 +177,7 @@ static int check_time(const struct tt_signature *signature, struct tt_str time, 
     uint64_t signed_ms;
     if (!parse_time(time, &signed_ms) ||
         !tt_str_eq(tt_str_head(time, DATE_SIZE), tt_str_head(signature->scope, DATE_SIZE))) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "x-amz-date is no time, or not that of the scope");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "x-amz-date is invalid or does not match the credential scope");
     }
     if (signed_ms + skew_ms < wall_ms || wall_ms + skew_ms < signed_ms) {
         return TT_FAIL(err, TT_EUNAUTHORIZED,
@@ -197,7 +197,7 @@ int tt_signature_check(const struct tt_signature *signature, const struct tt_htt
     struct tt_str time = tt_signature_header(request, TT_STR("x-amz-date"));
     if (request->method != TT_HTTP_POST || !tt_str_eq_c(request->path, "/") ||
         request->query.len > 0 || secret.len == 0 || secret.len > SECRET_SIZE_MAX) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "only POST / is understood");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "only POST / is supported");
     }
     tt_buf_init(&text, CANONICAL_SIZE_MAX);
     int r = check_time(signature, time, wall_ms, err);

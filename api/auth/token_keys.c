@@ -28,7 +28,7 @@ static int check_issuer(struct tt_str issuer, struct tt_err *err)
     }
     return fits ? TT_OK
                 : TT_FAIL(err, TT_EINVALID,
-                          "issuer: an https URL without query and without '/' at its end");
+                          "issuer: must be an https URL without a query or trailing '/'");
 }
 
 static void put_text(char *out, size_t size, struct tt_str text)
@@ -78,7 +78,7 @@ static int copy_key(struct tt_token_keys *keys, const struct tt_token_key *from,
     struct tt_token_key *to = &keys->keys[keys->count];
     if (keys->count == TT_TOKEN_KEYS_MAX) {
         return TT_FAIL(err, TT_ECONFLICT,
-                       "tokens of %d older keys still count: wait, or distrust the old keys",
+                       "tokens of %d older keys are still valid: wait, or distrust the old keys",
                        TT_TOKEN_KEYS_MAX - 1);
     }
     int r = tt_signing_key_pem(from->key, &pem, err);
@@ -145,7 +145,7 @@ int tt_token_keys_write(const struct tt_token_keys *keys, struct tt_buf *buf, st
     }
     tt_json_array_end(&w);
     tt_json_object_end(&w);
-    return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the keys of tokens do not fit");
+    return tt_buf_ok(buf) ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the token signing keys are too large");
 }
 
 static bool parse_key(struct tt_token_keys *keys, yyjson_val *val)
@@ -181,7 +181,7 @@ int tt_token_keys_parse(struct tt_str text, struct tt_token_keys **ret_keys, str
         ok = ok && parse_key(keys, val);
     }
     if (!ok || keys->count == 0) {
-        return TT_FAIL(err, TT_ECORRUPT, "the stored keys of tokens cannot be read");
+        return TT_FAIL(err, TT_ECORRUPT, "the stored token signing keys are corrupt");
     }
     *ret_keys = TT_TAKE(keys);
     return TT_OK;

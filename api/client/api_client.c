@@ -80,8 +80,7 @@ int tt_api_client_tls(const struct tt_kubeconfig *config, struct tt_tls_context 
 {
     if (!config->ca_pem || !config->cert_pem || !config->key_pem) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "kubeconfig: certificate-authority, client-certificate and client-key are "
-                       "needed");
+                       "kubeconfig: certificate-authority, client-certificate and client-key are required");
     }
     const char *texts[3] = {config->cert_pem, config->key_pem, config->ca_pem};
     char paths[3][32];
@@ -151,7 +150,7 @@ int tt_api_status_error(int http_status, struct tt_str body, struct tt_err *err)
     if (message.len > 0) {
         return TT_FAIL(err, code, "%.*s", TT_STR_ARG(message));
     }
-    return TT_FAIL(err, code, "the server answered HTTP %d", http_status);
+    return TT_FAIL(err, code, "the server responded with HTTP %d", http_status);
 }
 
 /* ---- paths ---- */

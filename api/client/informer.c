@@ -464,7 +464,7 @@ static int take_event(struct tt_informer *informer, struct tt_str line, struct t
     }
     object.json = tt_json_find_value(line, TT_STR("object"));
     if (!tt_str_starts(object.json, TT_STR("{"))) { /* other servers may write whitespace before it */
-        return TT_FAIL(err, TT_EPROTO, "the watch event is not written as a tutti server does");
+        return TT_FAIL(err, TT_EPROTO, "the watch event is not in the format of a tutti server");
     }
     if (tt_str_eq_c(type, "DELETED")) {
         drop(informer, &object);

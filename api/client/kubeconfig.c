@@ -120,7 +120,7 @@ static int add_endpoint(struct tt_kubeconfig *config, struct tt_str url, struct 
     struct tt_str path = cut_path(&url);
     bool is_first = config->endpoint_count == 0;
     if (!is_first && !tt_str_eq_c(path, config->path ? config->path : "")) {
-        return TT_FAIL(err, TT_EBADREQUEST, "server %.*s: all servers need the same path",
+        return TT_FAIL(err, TT_EBADREQUEST, "server %.*s: all servers must have the same path",
                        TT_STR_ARG(url));
     }
     int r = tt_endpoint_parse(url, &endpoint, err);
@@ -182,7 +182,7 @@ static int read_inline(struct tt_str base64, const char *key, char **ret_pem, st
     ptrdiff_t size = tt_base64_decode(base64, pem, base64.len);
     if (size <= 0 || memchr(pem, '\0', (size_t)size)) {
         wipe(pem);
-        return TT_FAIL(err, TT_EBADREQUEST, "%s-data is not base64 of a PEM text", key);
+        return TT_FAIL(err, TT_EBADREQUEST, "%s-data is not base64-encoded PEM", key);
     }
     pem[size] = '\0';
     *ret_pem = pem;
@@ -294,7 +294,7 @@ int tt_kubeconfig_parse(struct tt_str text, const char *base_dir, const char *co
                         struct tt_kubeconfig **ret_config, struct tt_err *err)
 {
     if (text.len > KUBECONFIG_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "kubeconfig has %zu bytes", text.len);
+        return TT_FAIL(err, TT_ETOOLARGE, "kubeconfig is too large: %zu bytes", text.len);
     }
     if (text.len == 0 || memchr(text.ptr, '\0', text.len) || !tt_utf8_valid(text)) {
         return TT_FAIL(err, TT_EBADREQUEST, "kubeconfig is empty or not UTF-8 text");
@@ -308,7 +308,7 @@ int tt_kubeconfig_parse(struct tt_str text, const char *base_dir, const char *co
     struct tt_str name = context ? tt_str_c(context) : get_text(root, "current-context");
     TT_AUTO(tt_kubeconfig) config = TT_NEW(struct tt_kubeconfig);
     if (name.len == 0) {
-        r = TT_FAIL(err, TT_ENOTFOUND, "kubeconfig names no current-context");
+        r = TT_FAIL(err, TT_ENOTFOUND, "current-context is not set");
     } else {
         r = read_chosen(root, base_dir, name, config, err);
     }

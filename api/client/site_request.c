@@ -16,12 +16,12 @@ int tt_site_question_check(struct tt_str user, struct tt_str path, struct tt_str
 {
     if (user.len == 0 || user.len > TT_SITE_USER_SIZE_MAX || !is_plain(user, ' ')) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "sites know users by up to %d printable ASCII characters",
+                       "a user name sent to a site must be 1 to %d printable ASCII characters",
                        TT_SITE_USER_SIZE_MAX);
     }
     if (!tt_str_starts(path, TT_STR("/")) || !is_plain(path, '!') || !is_plain(accept, ' ')) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "sites take a path that begins with / and, like Accept, is printable ASCII");
+                       "a path sent to a site must begin with /, and the path and Accept must be printable ASCII");
     }
     return TT_OK;
 }
@@ -37,15 +37,14 @@ int tt_site_change_check(struct tt_str method, struct tt_str type, struct tt_str
     return is_known && is_plain(type, ' ') && is_plain(key, ' ')
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST,
-                         "sites are asked with GET, POST, PUT, PATCH or DELETE, and take a content "
-                         "type and a request id of printable ASCII");
+                         "a request to a site must use GET, POST, PUT, PATCH or DELETE, with a content type and request ID in printable ASCII");
 }
 
 int tt_site_upgrade_check(struct tt_str upgrade, struct tt_err *err)
 {
     bool is_known = upgrade.len == 0 || tt_str_eq_nocase(upgrade, TT_STR("websocket")) ||
                     tt_str_eq_nocase(upgrade, TT_STR("SPDY/3.1"));
-    return is_known ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "sessions speak WebSocket or SPDY/3.1");
+    return is_known ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "sessions must use WebSocket or SPDY/3.1");
 }
 
 void tt_site_handshake_write(struct tt_buf *buf, const struct tt_http_header *header)
@@ -66,7 +65,7 @@ int tt_site_handshake_read(struct tt_str lines,
                          is_plain(name, '!') && is_plain(value, ' ');
         if (!is_header || count == TT_SITE_HANDSHAKE_MAX) {
             return TT_FAIL(err, TT_EBADREQUEST,
-                           "a session may have %d headers, all of its own protocol",
+                           "a session may have at most %d headers, all belonging to its protocol",
                            TT_SITE_HANDSHAKE_MAX);
         }
         headers[count++] = (struct tt_http_header){name, tt_str_trim(value)};

@@ -51,7 +51,7 @@ int tt_agent_place_find(struct tt_version *version, struct tt_arena *arena, yyjs
     int64_t port = tt_json_get_i64(node, "status.daemonEndpoints.kubeletEndpoint.Port", 0);
     if (port <= 0 || port > UINT16_MAX || !copy_text(node_name, ret_place->node) ||
         !node_address(node, ret_place->host)) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "node %.*s does not say where its agent listens",
+        return TT_FAIL(err, TT_EUNAVAILABLE, "node %.*s does not report an address for its agent",
                        TT_STR_ARG(node_name));
     }
     ret_place->port = (uint16_t)port;

@@ -95,7 +95,7 @@ static int name_port(struct search *search, yyjson_val *service, struct tt_err *
         }
     }
     return TT_FAIL(err, TT_EBADREQUEST,
-                   "service %.*s has no port \"%.*s\", or several to choose from",
+                   "service %.*s has no port \"%.*s\", or the port is ambiguous",
                    TT_STR_ARG(search->name), TT_STR_ARG(search->port));
 }
 

@@ -132,7 +132,7 @@ static int add_token_keys(struct bootstrap *b, struct tt_err *err)
         b->compares[b->count] = (struct tt_compare){op.key, 0};
         b->ops[b->count++] = op;
     }
-    return r ? TT_WRAP(err, r, "make the first key for tokens") : TT_OK;
+    return r ? TT_WRAP(err, r, "create the first token signing key") : TT_OK;
 }
 
 static int add_namespaces(struct bootstrap *b, struct tt_err *err)

@@ -159,7 +159,7 @@ static void change_done(struct tt_change_op *op)
         } else {
             struct tt_err err = op->err;
             if (err.code == TT_OK) {
-                (void)TT_FAIL(&err, op->code, "the change could not be made");
+                (void)TT_FAIL(&err, op->code, "the cluster change failed");
             }
             api_fail(rq, &err);
         }
@@ -200,9 +200,9 @@ static int find_member(struct api_request *rq, struct change *change, struct tt_
             return TT_OK;
         }
     }
-    return member->id != 0 ? TT_FAIL(err, TT_ENOTFOUND, "no member has the id %llu",
+    return member->id != 0 ? TT_FAIL(err, TT_ENOTFOUND, "no member has ID %llu",
                                      (unsigned long long)member->id)
-                           : TT_FAIL(err, TT_ENOTFOUND, "no member is called %s", member->name);
+                           : TT_FAIL(err, TT_ENOTFOUND, "no member is named %s", member->name);
 }
 
 /* Revokes a member's certificates in the log entry that removes it, so that it cannot act as a
@@ -217,11 +217,11 @@ static int revoke_with_it(struct api_request *rq, struct change *change, struct 
 static int check_new_member(const struct tt_member *member, struct tt_err *err)
 {
     if (member->id != 0) { /* the ID encodes when the member was added */
-        return TT_FAIL(err, TT_EBADREQUEST, "the cluster gives the id of a new member");
+        return TT_FAIL(err, TT_EBADREQUEST, "id must not be set: the cluster assigns it to a new member");
     }
     return member->name[0] != '\0' && member->peer_address[0] != '\0'
                ? TT_OK
-               : TT_FAIL(err, TT_EBADREQUEST, "adding a member needs name and peerAddress");
+               : TT_FAIL(err, TT_EBADREQUEST, "adding a member requires name and peerAddress");
 }
 
 static int read_change(struct api_request *rq, struct change *change, struct tt_err *err)
@@ -243,7 +243,7 @@ static int read_change(struct api_request *rq, struct change *change, struct tt_
         !copy_field(tt_json_mut_get_str(root, "name"), member->name, sizeof member->name) ||
         !copy_field(tt_json_mut_get_str(root, "peerAddress"), member->peer_address,
                     sizeof member->peer_address)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "id, name or peerAddress is not valid");
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid id, name or peerAddress");
     }
     member->id = (uint64_t)id;
     if (change->op.kind == TT_CHANGE_ADD) {
@@ -252,7 +252,7 @@ static int read_change(struct api_request *rq, struct change *change, struct tt_
     r = find_member(rq, change, err);
     bool needs_id = change->op.kind == TT_CHANGE_PROMOTE || change->op.kind == TT_CHANGE_REMOVE;
     if (r == TT_OK && needs_id && member->id == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "name the member by name or id");
+        return TT_FAIL(err, TT_EBADREQUEST, "specify the member by name or id");
     }
     return r == TT_OK && change->op.kind == TT_CHANGE_REMOVE ? revoke_with_it(rq, change, err) : r;
 }

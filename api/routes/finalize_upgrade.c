@@ -16,21 +16,20 @@ int api_raise_level(const struct tt_cluster_status *status, uint32_t *ret_level,
 {
     uint32_t level = UINT32_MAX;
     if (status->state != TT_STATE_LEADER) {
-        return TT_FAIL(err, TT_ENOTLEADER, "only the leader knows every member: ask it");
+        return TT_FAIL(err, TT_ENOTLEADER, "only the leader knows every member's level: send the request to it");
     }
     for (uint32_t i = 0; i < status->member_count; i++) {
         const struct tt_member *member = &status->members[i];
         if (!member->reachable || member->feature_level == 0) {
             return TT_FAIL(err, TT_EUNAVAILABLE,
-                           "%s does not answer: nobody knows what it would understand; start it, "
-                           "or remove it from the cluster",
+                           "%s is unreachable, so its feature level is unknown: start it, or remove it from the cluster",
                            member->name);
         }
         level = member->feature_level < level ? member->feature_level : level;
     }
     if (status->member_count == 0 || level < status->feature_level) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "a member's program is older than the cluster's level");
+                       "a member runs a release older than the cluster's feature level");
     }
     *ret_level = level;
     return TT_OK;
@@ -57,7 +56,7 @@ static void answer(struct api_request *rq, const struct raise *raise)
 static int raised(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
 {
     if (outcome->code) {
-        return TT_FAIL(err, outcome->code, "the level could not be committed");
+        return TT_FAIL(err, outcome->code, "the feature level could not be committed");
     }
     answer(rq, rq->op);
     return TT_OK;

@@ -69,7 +69,7 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
     }
     if (is_disk_short(status)) { /* still ready: it can read, delete and vote */
         tt_buf_printf(buf,
-                      "[!]disk: only %" PRIu64 " MiB are free, new objects have no room here\n",
+                      "[!]disk: only %" PRIu64 " MiB free, too little to store new objects\n",
                       status->disk_free >> 20);
     }
     write_rules(rq, ruled, buf);
@@ -113,7 +113,7 @@ static void write_store(struct tt_buf *buf, struct tt_store *store)
     struct tt_version *version = tt_store_version(store);
     write_gauge(buf, "tutti_store_revision", "Newest revision published on this server.",
                 tt_version_revision(version));
-    write_gauge(buf, "tutti_store_compacted_revision", "History below is gone.",
+    write_gauge(buf, "tutti_store_compacted_revision", "Revision below which history has been compacted.",
                 tt_version_compacted(version));
     write_gauge(buf, "tutti_store_keys", "Live keys.", tt_version_count(version));
     write_gauge(buf, "tutti_store_bytes", "Bytes of live keys and values.",
@@ -128,19 +128,19 @@ static void write_raft(struct tt_buf *buf, struct tt_cluster *cluster)
     write_gauge(buf, "tutti_raft_term", "Current term.", status.term);
     write_gauge(buf, "tutti_raft_is_leader", "1 on the leader.", status.state == TT_STATE_LEADER);
     write_gauge(buf, "tutti_raft_has_leader", "1 when a leader is known.", status.leader_id != 0);
-    write_gauge(buf, "tutti_raft_commit_index", "Index committed last.", status.commit_index);
-    write_gauge(buf, "tutti_raft_applied_index", "Index applied last.", status.applied_index);
-    write_gauge(buf, "tutti_raft_last_index", "Index appended last.", status.last_index);
-    write_gauge(buf, "tutti_disk_free_bytes", "Free space where the data is.", status.disk_free);
-    write_gauge(buf, "tutti_disk_pressure", "1 when new objects have no room on this server.",
+    write_gauge(buf, "tutti_raft_commit_index", "Last committed log index.", status.commit_index);
+    write_gauge(buf, "tutti_raft_applied_index", "Last applied log index.", status.applied_index);
+    write_gauge(buf, "tutti_raft_last_index", "Last appended log index.", status.last_index);
+    write_gauge(buf, "tutti_disk_free_bytes", "Free space in the data directory.", status.disk_free);
+    write_gauge(buf, "tutti_disk_pressure", "1 when this server has too little disk space for new objects.",
                 is_disk_short(&status));
     const struct tt_member *self = find_self(&status);
     uint64_t voters = 0;
     for (uint32_t i = 0; i < status.member_count; i++) {
         voters += status.members[i].role == TT_ROLE_VOTER;
     }
-    write_gauge(buf, "tutti_raft_voters", "Members that count for a majority.", voters);
-    write_gauge(buf, "tutti_raft_is_voter", "1 when this server is one of them.",
+    write_gauge(buf, "tutti_raft_voters", "Number of voting members.", voters);
+    write_gauge(buf, "tutti_raft_is_voter", "1 when this server is a voter.",
                 self != NULL && self->role == TT_ROLE_VOTER);
 }
 
@@ -161,7 +161,7 @@ static void answer(struct gathering *gathering)
         config->write_metrics(config->metrics_ctx, buf);
     }
     write_gauge(buf, "process_resident_memory_bytes", "Resident memory.", resident_bytes());
-    write_gauge(buf, "process_start_time_seconds", "Start of the API since the Unix epoch.",
+    write_gauge(buf, "process_start_time_seconds", "Start time of the API server since the Unix epoch.",
                 rq->worker->api->started_ms / 1000);
     rq->op = NULL;
     rq->cleanup = NULL;

@@ -104,7 +104,7 @@ static int answer_history(struct api_request *rq, struct tt_version *version, st
         .size_max = PAGE_SIZE_MAX,
     };
     if (token.len > 0 && (!tt_str_to_u64(token, &page.from) || page.from == 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "continue: %.*s is no event", TT_STR_ARG(token));
+        return TT_FAIL(err, TT_EBADREQUEST, "continue: %.*s is not an event ID", TT_STR_ARG(token));
     }
     int r = read_execution(rq, version, &execution, err);
     tt_buf_reset(out);
@@ -166,7 +166,7 @@ static int answer_machine(struct api_request *rq, struct tt_version *version, st
     }
     if (item == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "the state machine has changed since, and what %s began with is not kept",
+                       "the state machine has changed, and the definition that %s started with is no longer retained",
                        api_object_title(rq, rq->path.name));
     }
     api_respond_json(rq, 200, item->value.bytes);

@@ -52,7 +52,7 @@ static int ask(struct planning *planning, const struct tt_object_ref *ref, const
     planning->admission.compare_count = 0; /* no write depends on the compares */
     return tt_admission_may(&planning->admission, &question)
                ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN, "you need the right to %s %.*s%s%.*s", verb,
+               : TT_FAIL(err, TT_EFORBIDDEN, "you need permission to %s %.*s%s%.*s", verb,
                          TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "",
                          TT_STR_ARG(ref->group));
 }
@@ -113,7 +113,7 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
         const char *name;
         yyjson_type type;
         const char *what; /* the type, for messages */
-    } fields[] = {{"namespace", YYJSON_TYPE_STR, "a text"},
+    } fields[] = {{"namespace", YYJSON_TYPE_STR, "a string"},
                   {"objects", YYJSON_TYPE_ARR, "a list of objects"},
                   {"stacks", YYJSON_TYPE_ARR, "a list of names"},
                   {"whole", YYJSON_TYPE_BOOL, "true or false"}};
@@ -126,7 +126,7 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
         }
     }
     return TT_FAIL(err, TT_EBADREQUEST,
-                   "unknown field \"%.*s\": there are objects, stacks, namespace and whole",
+                   "unknown field \"%.*s\": supported fields are objects, stacks, namespace and whole",
                    TT_STR_ARG(tt_utf8_head(name, 64)));
 }
 
@@ -136,7 +136,7 @@ static int check_body(yyjson_val *body, struct tt_err *err)
     size_t i, n;
     int r = yyjson_is_obj(body)
                 ? TT_OK
-                : TT_FAIL(err, TT_EBADREQUEST, "the body must be {\"objects\": […]}");
+                : TT_FAIL(err, TT_EBADREQUEST, "the body must be {\"objects\": [...]}");
     yyjson_obj_foreach(body, i, n, key, val)
     {
         r = r ? r : check_field(tt_json_str_of(key), val, err);
@@ -191,8 +191,8 @@ static bool add_part(const struct pending *pending, struct tt_arena *arena,
     }
     if (!part->is_answered || part->code != TT_OK) {
         const char *why = tt_arena_printf(
-            arena, "what becomes of it cannot be told: %.*s",
-            TT_STR_ARG(part->is_answered ? part->text : TT_STR("there was no answer in time")));
+            arena, "cannot preview this change: %.*s",
+            TT_STR_ARG(part->is_answered ? part->text : TT_STR("timed out waiting for a response")));
         return why && amend(pending, part->line, TT_STR(""), tt_str_c(why));
     }
     if (tt_json_read(arena, part->text, &doc, NULL) != TT_OK) {
@@ -215,7 +215,7 @@ static void foreseen(struct tt_forecast *forecast)
     }
     if (rq) {
         rq->op = NULL;
-        int r = forecast->is_refused ? TT_FAIL(&err, TT_EBUSY, "too many plans of yours are made")
+        int r = forecast->is_refused ? TT_FAIL(&err, TT_EBUSY, "you have too many plans in progress")
                 : ok                 ? respond(rq, pending->plan, &err)
                                      : api_no_memory(&err);
         api_settle(rq, r, &err);
@@ -254,7 +254,7 @@ static int ask_others(struct api_request *rq, struct tt_forecast *forecast, yyjs
     if (r) {
         rq->op = NULL;
         tt_forecast_free(forecast);
-        return TT_FAIL(err, r, "too many plans are being made");
+        return TT_FAIL(err, r, "too many plans are in progress");
     }
     return TT_OK;
 }

@@ -279,7 +279,7 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     TT_ASSERT(worker->handles_open == 0);
     api_rules_close(worker->api);
     if (worker->ops_out > 0) {
-        TT_LOG(TT_LOG_WARN, "api", "operations were still out at the end",
+        TT_LOG(TT_LOG_WARN, "api", "operations were still pending at shutdown",
                TT_F_U64("count", worker->ops_out));
     }
     tt_http_server_free(worker->server);

@@ -126,7 +126,7 @@ int api_token_read(struct tt_api_worker *worker, struct tt_version *version, str
     TT_AUTO(tt_arena) objects = tt_arena_new(CHECK_ARENA_CHUNK, CHECK_ARENA_MAX);
     int r = api_token_keys(worker, version, &keys, err);
     if (r == TT_OK && !keys) {
-        return TT_FAIL(err, TT_ENOTFOUND, "this cluster has signed no tokens yet");
+        return TT_FAIL(err, TT_ENOTFOUND, "this cluster has not signed any tokens yet");
     }
     if (r == TT_OK) {
         r = tt_account_token_read(arena, keys, text, wall_ms, ret_token, err);
@@ -157,7 +157,7 @@ static int confirm(struct tt_api_worker *worker, struct tt_version *version,
     }
     const struct tt_token_key *key = keys ? tt_token_keys_find(keys, bearer->token.key_id) : NULL;
     if (!key || !tt_token_key_is_live(key, wall_ms)) {
-        return TT_FAIL(err, TT_ENOTFOUND, "the bearer token's key is not trusted any more");
+        return TT_FAIL(err, TT_ENOTFOUND, "the bearer token's key is no longer trusted");
     }
     TT_AUTO(tt_arena) objects = tt_arena_new(CHECK_ARENA_CHUNK, CHECK_ARENA_MAX);
     const struct tt_token_source source = {version, config->sealer, objects, wall_ms};
@@ -221,7 +221,7 @@ static int learn(struct api_request *rq, struct tt_version *version, struct tt_s
     int r = api_token_read(rq->worker, version, bearer->arena, text, &bearer->token, err);
     if (r == TT_OK && !api_token_is_for_us(&bearer->token)) {
         r = TT_FAIL(err, TT_EUNAUTHORIZED,
-                    "the bearer token is for others: its audience is not %.*s",
+                    "the bearer token has the wrong audience: expected %.*s",
                     TT_STR_ARG(bearer->token.issuer));
     }
     if (r == TT_OK && !api_token_subject(bearer->arena, &bearer->token, &bearer->subject)) {
@@ -272,7 +272,7 @@ int api_bearer_identify(struct api_request *rq, struct tt_version *version, stru
     struct tt_str text;
     api_bearer_release(rq); /* from an earlier attempt */
     if (!token_text(rq, &text)) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "Unauthorized: only bearer tokens are understood");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "Unauthorized: only bearer tokens are supported");
     }
     TT_AUTO(tt_version) newest = version ? NULL : tt_store_version(rq->worker->api->config.store);
     int r = find(rq, version ? version : newest, text, err);

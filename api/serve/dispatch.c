@@ -269,8 +269,7 @@ static int begin_caught_up(struct api_request *rq, struct tt_version *version, s
     if (tls && peer && tt_tls_context_is_revoked(tls, peer)) {
         return TT_FAIL(
             err, TT_EUNAUTHORIZED,
-            "the certificate is revoked: an administrator has to let its holder in again "
-            "(docs/ops/joining.md)");
+            "the certificate is revoked: an administrator must readmit its holder (docs/ops/joining.md)");
     }
     int r = api_identify(rq, version, err);
     return r ? r : begin(rq, err);

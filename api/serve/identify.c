@@ -26,7 +26,7 @@ int api_identify(struct api_request *rq, struct tt_version *version, struct tt_e
     }
     if (shows_token && !version) { /* warn only on the first attempt */
         tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR("authorization"),
-                      "the client certificate says who calls: the token was not looked at");
+                      "the bearer token was ignored because a client certificate was presented");
     }
     rq->by_rules = tt_auth_by_rules(&rq->subject);
     return TT_OK;

@@ -137,14 +137,13 @@ int api_impersonate(struct api_request *rq, struct tt_err *err)
         if (!take_header(claims, &at->header, &user, &uid)) {
             return TT_FAIL(
                 err, TT_EBADREQUEST,
-                "impersonation: the header %.*s is not known or given twice, or there are "
-                "more than %d",
+                "impersonation: header %.*s is unknown or duplicated, or there are more than %d headers",
                 TT_STR_ARG(tt_str_head(at->header.name, 80)), CLAIMS_MAX);
         }
     }
     if (user.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "impersonation: groups, uid and extra need a user: Impersonate-User");
+                       "impersonation: groups, uid and extra require Impersonate-User");
     }
     if (!add_groups(rq, claims, user)) {
         return api_no_memory(err);
@@ -203,8 +202,7 @@ int api_claims_judge(struct api_claims *claims, const struct tt_auth_basis *basi
         if (!keep_row(claims, rows.binding) || !keep_row(claims, rows.role) ||
             !keep_row(claims, rows.part)) {
             return TT_FAIL(err, TT_EFORBIDDEN,
-                           "the rights to impersonate come from more than %d roles and bindings: "
-                           "put them into one",
+                           "the permissions to impersonate come from more than %d roles and bindings: combine them into one",
                            ROWS_MAX);
         }
     }

@@ -56,9 +56,8 @@ static const char *verb_text(unsigned verb)
  * rate. */
 static void write_requests(struct tt_buf *buf, const struct api_metrics *metrics)
 {
-    tt_buf_c(buf, "# HELP tutti_api_requests_total Requests answered, by verb and class of status "
-                  "(0: the client went away).\n"
-                  "# TYPE tutti_api_requests_total counter\n");
+    tt_buf_c(buf, "# HELP tutti_api_requests_total Completed requests, by verb and status class (0: the client disconnected).\n"
+"# TYPE tutti_api_requests_total counter\n");
     for (unsigned verb = 0; verb < API_METRIC_VERBS; verb++) {
         for (unsigned i = 0; i < API_METRIC_CLASSES; i++) {
             if (metrics->requests[verb][i] > 0 || i == SERVER_ERROR) {
@@ -72,9 +71,8 @@ static void write_requests(struct tt_buf *buf, const struct api_metrics *metrics
 
 static void write_durations(struct tt_buf *buf, const struct api_metrics *metrics)
 {
-    tt_buf_c(buf, "# HELP tutti_api_request_duration_seconds From the whole request to the "
-                  "answer; watches until they end.\n"
-                  "# TYPE tutti_api_request_duration_seconds histogram\n");
+    tt_buf_c(buf, "# HELP tutti_api_request_duration_seconds Time from the complete request to the response, or to the end of a watch.\n"
+"# TYPE tutti_api_request_duration_seconds histogram\n");
     for (unsigned verb = 0; verb < API_METRIC_VERBS; verb++) {
         uint64_t count = 0;
         const char *name = verb_text(verb);
@@ -110,11 +108,11 @@ void api_metrics_write(struct tt_buf *buf, const struct api_metrics *metrics)
               "Writes admitted again because a row they relied on had changed.",
               metrics->conflicts);
     write_one(buf, "tutti_api_read_index_total", "counter",
-              "Linearizable read operations; one serves every read of a loop turn.",
+              "Read index operations; one serves all reads of a loop iteration.",
               metrics->read_index);
     write_one(buf, "tutti_api_watches", "gauge", "Open watches.", metrics->watches);
     write_one(buf, "tutti_api_watch_events_total", "counter", "Watch events sent.",
               metrics->events);
-    write_one(buf, "tutti_api_denied_total", "counter", "Requests refused by the authoriser.",
+    write_one(buf, "tutti_api_denied_total", "counter", "Requests denied by the authorizer.",
               metrics->denied);
 }

@@ -122,8 +122,7 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
         taken = tt_version_get(version, keys[i]) != NULL;
     }
     return taken ? TT_FAIL(err, TT_EEXISTS,
-                           "the name \"%s\" is taken: somebody has it, or had. An administrator "
-                           "gives it again with tuttictl pki token %s --name %s",
+                           "the name \"%s\" is or was in use; an administrator can reassign it with tuttictl pki token %s --name %s",
                            name, tt_role_name(role), name)
                  : TT_OK;
 }

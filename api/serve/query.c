@@ -157,7 +157,7 @@ static int check_repeated(const struct pairs *pairs, size_t i, struct tt_str val
         return TT_OK;
     }
     return TT_FAIL(err, TT_EBADREQUEST,
-                   "query parameter %.*s is given twice, with different values",
+                   "query parameter %.*s is specified twice with different values",
                    TT_STR_ARG(params[i].name));
 }
 

@@ -57,7 +57,7 @@ int api_yaml_json(struct api_request *rq, struct tt_str *ret_json, struct tt_err
     tt_err_init(&why);
     tt_buf_init(&json, TT_JSON_SIZE_MAX);
     if (rq->http->body.len > TT_OBJECT_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a body in YAML may have %d MiB",
+        return TT_FAIL(err, TT_ETOOLARGE, "a YAML body must not exceed %d MiB",
                        TT_OBJECT_SIZE_MAX >> 20);
     }
     TT_AUTO(tt_yaml) yaml = tt_yaml_new(rq->worker->scratch, rq->http->body);

@@ -23,7 +23,7 @@ int api_token_keys_open(const struct tt_sealer *sealer, const struct tt_item *it
     if (!sealer) {
         return TT_FAIL(
             err, TT_EUNAVAILABLE,
-            "this server cannot open the keys of tokens: start it with --encryption-key");
+            "this server cannot decrypt the token signing keys: start it with --encryption-key");
     }
     tt_buf_init(&text, TEXT_SIZE_MAX);
     int r = sealer->unseal(sealer, item->key, &item->value, &text, err);
@@ -31,7 +31,7 @@ int api_token_keys_open(const struct tt_sealer *sealer, const struct tt_item *it
         r = tt_token_keys_parse(tt_buf_view(&text), ret_keys, err);
     }
     wipe(&text);
-    return r ? TT_WRAP(err, r, "open the keys of tokens") : TT_OK;
+    return r ? TT_WRAP(err, r, "decrypt the token signing keys") : TT_OK;
 }
 
 int api_token_keys(struct tt_api_worker *worker, struct tt_version *version,

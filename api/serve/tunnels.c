@@ -17,8 +17,7 @@ int api_tunnel_take(struct api_request *rq, struct tt_err *err)
     }
     if (tunnels->count >= tunnels->max || own >= tunnels->max / CLIENT_PART) {
         return TT_FAIL(err, TT_EBUSY,
-                       "too many sessions and requests to pods go through this server, %u of them "
-                       "yours: end some, or ask another server",
+                       "too many sessions and pod proxy requests on this server, %u of them yours: close some, or use another server",
                        own);
     }
     tt_list_push_back(&tunnels->requests, &rq->tunnel);

@@ -34,8 +34,7 @@ static int refuse_read(const struct tt_api_worker *worker, int code, struct tt_e
     return TT_FAIL(err, code, "%s",
                    worker->caught_up
                        ? "the server cannot confirm that it is up to date: no leader"
-                       : "the server has just started and reaches no majority: it does not know "
-                         "yet what was committed, nor who is revoked (/readyz says more)");
+                       : "the server has just started and cannot reach a quorum: it does not yet know what is committed or revoked (see /readyz)");
 }
 
 /* Calls rq->resume once the RBAC index covers the version and still allows the request. */

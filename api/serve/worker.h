@@ -70,8 +70,8 @@ struct api_tunnels {
 /* The error of a server that was removed from the cluster. Takes the configuration index as
  * PRIu64. */
 #define API_REMOVED                                                                                \
-    "this server was removed from the cluster, whose configuration at index %" PRIu64              \
-    " is without it: ask another one; stop it, or add it anew (docs/ops/joining.md)"
+    "this server was removed from the cluster (configuration index %" PRIu64              \
+    "): use another server; stop this one or add it again (docs/ops/joining.md)"
 /* The worker's reference to a registry snapshot, shared by its requests. This takes one lock per
  * snapshot instead of two per request. */
 struct api_kinds {

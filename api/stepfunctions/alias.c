@@ -24,7 +24,7 @@ static bool read_arn(struct states_call *call)
 {
     bool is_good = states_choice(call, "stateMachineAliasArn", MISSING);
     if (is_good && call->alias.len == 0) {
-        states_fail(call, "ValidationException", "'%.*s' is no alias of a state machine",
+        states_fail(call, "ValidationException", "'%.*s' is not a state machine alias",
                     TT_STR_ARG(call->arn));
     }
     return is_good && call->alias.len > 0;
@@ -51,10 +51,10 @@ static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val
     const struct tt_workflow_choice choice =
         tt_workflow_choice(tt_str_starts(arn, prefix) ? tt_str_skip(arn, prefix.len) : arn);
     if (choice.version == 0) {
-        return refuse(call, "each item must have the ARN of a version");
+        return refuse(call, "each item must specify a version ARN");
     }
     if (call->title.len > 0 && !tt_str_eq(call->title, choice.title)) {
-        return refuse(call, "all versions must be of the same state machine");
+        return refuse(call, "all versions must belong to the same state machine");
     }
     if (weight < 0 || weight > WHOLE) {
         return refuse(call, "weights must be between 0 and 100");
@@ -91,7 +91,7 @@ static yyjson_mut_val *read_routes(struct states_call *call)
     }
     if (count > 1 && tt_json_mut_get_i64(yyjson_mut_arr_get(routes, 0), "version", 0) ==
                          tt_json_mut_get_i64(yyjson_mut_arr_get(routes, 1), "version", 0)) {
-        (void)refuse(call, "the versions must be different ones");
+        (void)refuse(call, "the versions must be distinct");
         return NULL;
     }
     return routes;
@@ -131,7 +131,7 @@ static void taken_heard(struct states_call *call)
         tell_made(call);
     } else {
         states_fail(call, "ConflictException",
-                    "There is an alias '%.*s' already, and it is another one",
+                    "Alias '%.*s' already exists with a different configuration",
                     TT_STR_ARG(call->alias));
     }
 }

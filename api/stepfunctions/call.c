@@ -219,14 +219,14 @@ static int begin(struct api_request *rq, struct tt_err *err)
     rq->told = call;
     const struct states_operation *operation = find(target);
     if (operation == NULL) {
-        states_fail(call, "UnknownOperationException", "there is no operation %.*s",
+        states_fail(call, "UnknownOperationException", "unknown operation %.*s",
                     TT_STR_ARG(tt_str_head(target, 100)));
         return TT_OK;
     }
     int r = tt_json_read(rq->arena, body.len > 0 ? body : TT_STR("{}"), &doc, err);
     call->in = yyjson_doc_get_root(doc);
     if (r != TT_OK || !yyjson_is_obj(call->in)) {
-        states_fail(call, "SerializationException", "the body is no JSON object");
+        states_fail(call, "SerializationException", "the request body is not a JSON object");
         return TT_OK;
     }
     operation->begin(call);

@@ -392,7 +392,7 @@ static void ended_heard(struct states_call *call)
         call->found(call);
     } else if (now_ms >= call->deadline_ms) {
         states_fail(call, "ServiceUnavailable",
-                    "the execution goes on: after 5 minutes nobody waits for it any more");
+                    "the execution did not finish within 5 minutes and is still running");
     } else {
         struct tt_str revision = tt_json_get_str(call->out, "metadata.resourceVersion");
         (void)tt_str_to_u64(revision, &call->revision); /* set by the server, so always valid */
@@ -543,7 +543,7 @@ static bool check_filters(struct states_call *call)
                                   tt_str_eq_c(redrive, "NOT_REDRIVEN"));
     if (!is_good) {
         states_fail(call, "ValidationException",
-                    "Value '%.*s' at '%s' is none that executions of a state machine have",
+                    "Value '%.*s' at '%s' is not valid for executions of a state machine",
                     TT_STR_ARG(has_status ? redrive : status),
                     has_status ? "redriveFilter" : "statusFilter");
     }

@@ -47,8 +47,7 @@ bool states_check_logging(struct states_call *call)
         struct tt_str arn = tt_json_get_str(destination, "cloudWatchLogsLogGroup.logGroupArn");
         if (arn.len == 0 || arn.len > ARN_SIZE_MAX) {
             states_fail(call, WRONG,
-                        "Invalid Logging Configuration: the ARN of the log group has 1 to %d "
-                        "characters",
+                        "Invalid Logging Configuration: the log group ARN must be 1 to %d characters long",
                         ARN_SIZE_MAX);
             return false;
         }

@@ -16,9 +16,9 @@ static bool check_wishes(struct states_call *call)
 {
     struct tt_str key = tt_json_get_str(call->in, "encryptionConfiguration.type");
     if (yyjson_is_true(tt_json_get(call->in, "tracingConfiguration.enabled"))) {
-        states_fail(call, "InvalidTracingConfiguration", "there are no traces here");
+        states_fail(call, "InvalidTracingConfiguration", "tracing is not supported");
     } else if (key.len > 0 && !tt_str_eq_c(key, "AWS_OWNED_KEY")) {
-        states_fail(call, "InvalidEncryptionConfiguration", "there are no keys of customers here");
+        states_fail(call, "InvalidEncryptionConfiguration", "customer managed keys are not supported");
     } else if (states_text(call, "versionDescription").len > 0 && !is_to_publish(call)) {
         states_fail(call, "ValidationException",
                     "Version description can only be set when publish is true");
@@ -296,8 +296,7 @@ static void delete (struct states_call *call)
     }
     if (call->version > 0 || call->alias.len > 0) { /* would delete the whole state machine */
         states_fail(call, "ValidationException",
-                    "'%.*s' is a version or an alias: DeleteStateMachineVersion and "
-                    "DeleteStateMachineAlias delete those",
+                    "'%.*s' is a version or an alias: use DeleteStateMachineVersion or DeleteStateMachineAlias",
                     TT_STR_ARG(call->arn));
         return;
     }

@@ -194,7 +194,7 @@ static void succeed_found(struct states_call *call)
 {
     yyjson_doc *doc = NULL;
     if (tt_json_read(call->arena, states_text(call, "output"), &doc, NULL) != TT_OK) {
-        states_fail(call, "InvalidOutput", "Invalid Output: 'it is no JSON'");
+        states_fail(call, "InvalidOutput", "Invalid Output: 'the output is not valid JSON'");
         return;
     }
     put_status(call,

@@ -419,7 +419,7 @@ static void task_done(struct trial *trial)
     TT_AUTO(tt_asl_machine)
     machine = machine_of(trial->call, trial->name, trial->state, &faults);
     struct tt_asl_run run = run_with(trial->call, machine, trial->input);
-    finish(trial, &run, machine != NULL ? TT_OK : TT_FAIL(&err, TT_ETOOLARGE, "it is too large"),
+    finish(trial, &run, machine != NULL ? TT_OK : TT_FAIL(&err, TT_ETOOLARGE, "the state is too large"),
            &err);
 }
 
@@ -463,7 +463,7 @@ static void try_out(struct states_call *call)
         machine = become_task(trial) ? machine_of(call, trial->name, trial->state, &faults) : NULL;
     }
     if (machine == NULL) {
-        struct tt_str why = faults.count > 0 ? faults.items[0].message : TT_STR("it is too large");
+        struct tt_str why = faults.count > 0 ? faults.items[0].message : TT_STR("the state is too large");
         states_fail(call, "InvalidDefinition",
                     "Invalid State Machine Definition: 'SCHEMA_VALIDATION_FAILED: %.*s'",
                     TT_STR_ARG(why));

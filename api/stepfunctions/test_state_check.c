@@ -68,22 +68,22 @@ static const char *configuration_problem(const struct trial *trial)
     struct tt_str cause = tt_json_get_str(given, "errorCausedByState");
     int64_t retries = tt_json_get_i64(given, "retrierRetryCount", 0);
     if (yyjson_obj_get(given, "mapItemReaderData") != NULL) {
-        return "mapItemReaderData cannot be given here";
+        return "mapItemReaderData is not supported";
     }
     if (trial->mock == NULL && failures != NULL) {
         return "TestState does not support MapIterationFailureCount when a mock is not specified.";
     }
     if (trial->mock == NULL && given != NULL) {
-        return "stateConfiguration is for states with a mock";
+        return "stateConfiguration requires a mock";
     }
     if (failures != NULL && !trial_is_map(trial)) {
-        return "mapIterationFailureCount is for Map states";
+        return "mapIterationFailureCount applies only to Map states";
     }
     if (retries < 0 || retries > RETRIES_MAX) {
-        return "retrierRetryCount must be from 0 to 100";
+        return "retrierRetryCount must be between 0 and 100";
     }
     if (cause.len > 0 && !is_inside(trial, cause)) {
-        return "errorCausedByState must name a state inside of the Map or Parallel state";
+        return "errorCausedByState must name a state inside the Map or Parallel state";
     }
     return NULL;
 }
@@ -97,9 +97,9 @@ static bool check_wishes(const struct trial *trial)
     if (trial->mock != NULL && wants_secrets) {
         problem = "TestState does not support RevealSecrets when a mock is specified.";
     } else if (is_done && wants_secrets) {
-        problem = "revealSecrets cannot be given here: no answer has secrets";
+        problem = "revealSecrets is not supported: responses never contain secrets";
     } else if (is_done && states_text(trial->call, "context").len > 0) {
-        problem = "a context is for states with a mock";
+        problem = "context requires a mock";
     }
     if (problem != NULL) {
         states_fail(trial->call, "ValidationException", "%s", problem);
@@ -160,7 +160,7 @@ static bool check_answer(const struct trial *trial)
     }
     if (shape == NULL && mode.len > 0 && is_service(resource)) {
         states_fail(trial->call, "ValidationException",
-                    "What '%.*s' answers is not known here: fieldValidationMode must be NONE",
+                    "The response shape of '%.*s' is unknown: fieldValidationMode must be NONE",
                     TT_STR_ARG(resource));
         return false;
     }
@@ -322,7 +322,7 @@ static bool check_given(const struct trial *trial)
         states_fail(call, "ValidationException", "Invalid Context object provided: %s", problem);
     } else if (states_text(call, "context").len > 0 && trial_given(call, "context") == NULL) {
         states_fail(call, "ValidationException",
-                    "Invalid Context object provided: it is no JSON object");
+                    "Invalid Context object provided: not a JSON object");
     } else if (tt_json_member(trial_given(call, "context"), TT_STR("Task")) != NULL &&
                !is_awaited) {
         states_fail(call, "ValidationException",
@@ -330,7 +330,7 @@ static bool check_given(const struct trial *trial)
                     "not a Task state with a '.sync' or '.waitForTaskToken' service integration "
                     "pattern");
     } else if (states_text(call, "variables").len > 0 && trial_given(call, "variables") == NULL) {
-        states_fail(call, "ValidationException", "the variables are no JSON object");
+        states_fail(call, "ValidationException", "variables must be a JSON object");
     } else {
         return true;
     }

@@ -100,7 +100,7 @@ void trial_do_task(struct trial *trial, void (*go_on)(struct trial *trial))
     if (question.body != NULL) {
         states_ask(call, &question);
     } else {
-        states_fail(call, "InvalidExecutionInput", "the input is no JSON, or too large");
+        states_fail(call, "InvalidExecutionInput", "the input is not valid JSON or is too large");
     }
 }
 

@@ -73,7 +73,7 @@ bool states_await_removal(struct states_call *call, void (*again)(struct states_
 static void taken_heard(struct states_call *call)
 {
     if (++call->tries >= TRIES_MAX) {
-        states_fail(call, "ConflictException", "the name of the next version of '%.*s' is taken",
+        states_fail(call, "ConflictException", "the name of the next version of '%.*s' is already in use",
                     TT_STR_ARG(call->arn));
     } else if (!states_await_removal(call, look_at_machine)) {
         look_at_machine(call);
@@ -151,8 +151,7 @@ static void machine_heard(struct states_call *call)
                     TT_STR_ARG(wanted), revision);
     } else if (call->generation > 0 && call->generation != generation) {
         states_fail(call, "ConflictException",
-                    "Failed to publish the State Machine version: it was changed meanwhile. The "
-                    "current State Machine revision is %s.",
+                    "Failed to publish the State Machine version: the State Machine was modified concurrently. The current State Machine revision is %s.",
                     revision);
     } else if (latest > 0) {
         const struct states_question question = {
@@ -228,7 +227,7 @@ static void delete (struct states_call *call)
         return;
     }
     if (call->version == 0) {
-        states_fail(call, "ValidationException", "'%.*s' is no version of a state machine",
+        states_fail(call, "ValidationException", "'%.*s' is not a state machine version",
                     TT_STR_ARG(call->arn));
         return;
     }

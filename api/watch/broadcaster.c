@@ -571,7 +571,7 @@ static int client_join(struct tt_watch *watch, struct tt_str name, struct tt_err
     struct tt_watch_hub *hub = watch->hub;
     struct client *client = tt_map_get(hub->clients, name);
     if (client && client->count >= hub->per_client_max) {
-        return TT_FAIL(err, TT_EBUSY, "this client has %u watches open already", client->count);
+        return TT_FAIL(err, TT_EBUSY, "too many watches: this client already has %u open", client->count);
     }
     if (!client) {
         client = TT_NEW(struct client);

@@ -77,7 +77,7 @@ static struct tt_str side_text(struct watch_context *context, struct watch_side 
     tt_err_init(&err);
     if (tt_item_text(side->item, context->sealer, context->arena, &side->text, &err)) {
         side->text = TT_STR("");
-        TT_LOG(TT_LOG_WARN, "watch", "an object cannot be shown", TT_F_STR("name", side->item->key),
+        TT_LOG(TT_LOG_WARN, "watch", "failed to read object", TT_F_STR("name", side->item->key),
                TT_F_ERR(&err));
     }
     return side->text;
@@ -238,7 +238,7 @@ static struct tt_bytes *rendered_line(struct watch_context *context, const char 
     }
     tt_buf_c(&buf, "}\n");
     if (r) {
-        TT_LOG(TT_LOG_WARN, "watch", "an object cannot be rendered", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "watch", "failed to render object", TT_F_ERR(&err));
         return NULL;
     }
     return buf_to_bytes(&buf);

@@ -51,7 +51,7 @@ static void tell(struct caller *caller, const struct tt_webhook_call *call)
     uint64_t now = tt_loop_now_ms(caller->loop);
     if (call->code != TT_OK && call->code != TT_EBUSY && now >= caller->quiet_until_ms) {
         caller->quiet_until_ms = now + QUIET_MS;
-        TT_LOG(TT_LOG_WARN, "webhook", "a webhook could not be asked",
+        TT_LOG(TT_LOG_WARN, "webhook", "failed to call webhook",
                TT_F_C("why", call->message));
     }
 }
@@ -134,7 +134,7 @@ int tt_webhook_caller_new(const struct tt_webhooks_config *config,
     int r = caller->loop != NULL ? tt_loop_start(caller->loop, err) : TT_EINTERNAL;
     if (r != TT_OK) {
         tt_webhook_caller_free(&caller->base);
-        return TT_WRAP(err, r, "start the thread of webhooks");
+        return TT_WRAP(err, r, "start the webhook thread");
     }
     *ret_caller = &caller->base;
     return TT_OK;

@@ -123,7 +123,7 @@ static void answer_body(void *ctx, struct tt_str bytes)
     exchange->answer_size += bytes.len;
     *exchange->config.answers_size += bytes.len;
     if (*exchange->config.answers_size > ANSWERS_SIZE_MAX) {
-        end(exchange, TT_ETOOLARGE, "webhooks answer too much at once");
+        end(exchange, TT_ETOOLARGE, "concurrent webhook responses exceed the size limit");
     } else {
         tt_buf_str(&exchange->body, bytes);
     }
@@ -138,10 +138,10 @@ static void answered(struct webhook_exchange *exchange)
                                         exchange->body.len)
                      : NULL;
     if (copy == NULL) {
-        end(exchange, TT_ETOOLARGE, "the answer is too large");
+        end(exchange, TT_ETOOLARGE, "the response is too large");
     } else if (status != HTTP_OK) {
         char text[128];
-        (void)snprintf(text, sizeof text, "the webhook answered with status %d", status);
+        (void)snprintf(text, sizeof text, "the webhook responded with status %d", status);
         end(exchange, TT_EPROTO, text);
     } else {
         call->answer = tt_str(copy, exchange->body.len);
@@ -156,7 +156,7 @@ static void read_answer(struct webhook_exchange *exchange, struct tt_str bytes)
     if (state == TT_HTTP_RESPONSE_DONE) {
         answered(exchange);
     } else if (state != TT_HTTP_RESPONSE_MORE) {
-        end(exchange, TT_EPROTO, "the webhook did not answer in HTTP");
+        end(exchange, TT_EPROTO, "the webhook's response is not valid HTTP");
     }
 }
 
@@ -198,7 +198,7 @@ static void advance(struct webhook_exchange *exchange, struct tt_str received)
     int r = tt_tls_pipe_step(exchange->tls, received, &exchange->out, &answer, &err);
     send_more(exchange);
     if (r != TT_OK || !tt_buf_ok(&exchange->out) || !tt_buf_ok(&answer)) {
-        end(exchange, TT_ETLS, r != TT_OK ? tt_err_cause(&err) : "too much at once");
+        end(exchange, TT_ETLS, r != TT_OK ? tt_err_cause(&err) : "the TLS buffer limit was exceeded");
     } else {
         read_answer(exchange, tt_buf_view(&answer));
     }
@@ -265,9 +265,9 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
         (struct tt_http_tunnel_events){tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed};
     config->ctx = exchange;
     int r = !is_path(exchange->call->place.path)
-                ? TT_FAIL(&err, TT_EINVALID, "its path has blanks or control characters")
+                ? TT_FAIL(&err, TT_EINVALID, "the path contains spaces or control characters")
             : write_request(exchange) ? TT_OK
-                                      : TT_FAIL(&err, TT_ETOOLARGE, "too large");
+                                      : TT_FAIL(&err, TT_ETOOLARGE, "the request is too large");
     const struct tt_tls_pipe_config tls = {.request = tt_buf_view(&exchange->request),
                                            .server_name = exchange->host,
                                            .ca_pem = exchange->call->place.ca_pem};
@@ -305,7 +305,7 @@ static void go_to_service(struct webhook_exchange *exchange)
     tt_version_unref(query.version); /* the results are copies */
     if (r || path == NULL || world->client_tls == NULL) {
         end(exchange, r ? r : TT_EUNAVAILABLE,
-            r ? tt_err_cause(&err) : "this server has no identity to ask agents with");
+            r ? tt_err_cause(&err) : "this server has no client certificate for agents");
         return;
     }
     struct tt_http_tunnel_config config = {.tls = world->client_tls,
@@ -322,7 +322,7 @@ static void go_to_address(struct webhook_exchange *exchange, const struct sockad
 {
     char numeric[HOST_SIZE];
     if (uv_ip_name(address, numeric, sizeof numeric) != 0 || tt_address_is_metadata(address)) {
-        end(exchange, TT_EFORBIDDEN, "link-local and metadata addresses are never called");
+        end(exchange, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
         return;
     }
     struct tt_http_tunnel_config config = {
@@ -367,7 +367,7 @@ static void go_to_url(struct webhook_exchange *exchange)
     }
     if (!tt_egress_allows(place->url, exchange->config.world->egress)) {
         end(exchange, TT_EFORBIDDEN,
-            "the servers call no such host: their operator allows hosts with --egress");
+            "the host is not allowed: add it to the server's --egress option");
         return;
     }
     if (tt_address_parse(exchange->host, exchange->port, &address)) {

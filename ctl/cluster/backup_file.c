@@ -52,7 +52,7 @@ static int take_record(struct ctl_stream_check *check, struct tt_str payload, st
     Tt__SnapshotRecord *record =
         tt__snapshot_record__unpack(NULL, payload.len, (const uint8_t *)payload.ptr);
     if (record == NULL) {
-        return damaged(check, "an unreadable record", err);
+        return damaged(check, "undecodable record", err);
     }
     bool out_of_order = check->has_foot || check->has_head == (record->head != NULL);
     if (record->head != NULL) {
@@ -64,7 +64,7 @@ static int take_record(struct ctl_stream_check *check, struct tt_str payload, st
     check->has_head = true;
     check->has_foot = check->has_foot || record->foot != NULL;
     tt__snapshot_record__free_unpacked(record, NULL);
-    return out_of_order ? damaged(check, "a record out of order", err) : TT_OK;
+    return out_of_order ? damaged(check, "out-of-order record", err) : TT_OK;
 }
 
 /* Returns the payload size of the pending frame, or 0 while its header is incomplete. */
@@ -81,7 +81,7 @@ static int take_frame(struct ctl_stream_check *check, struct tt_err *err)
     const uint8_t *head = (const uint8_t *)check->pending.ptr;
     struct tt_str payload = tt_str_skip(tt_buf_view(&check->pending), FRAME_HEAD_SIZE);
     if (tt_crc32c(0, payload.ptr, payload.len) != tt_le32_get(head + 4)) {
-        return damaged(check, "a wrong checksum", err);
+        return damaged(check, "checksum mismatch", err);
     }
     int r = take_record(check, payload, err);
     check->facts.size += check->pending.len;
@@ -94,7 +94,7 @@ int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes, s
     while (bytes.len > 0) {
         size_t size = frame_size(check);
         if (size > FRAME_SIZE_MAX) {
-            return damaged(check, "an impossible size", err);
+            return damaged(check, "invalid frame size", err);
         }
         bool has_head = check->pending.len >= FRAME_HEAD_SIZE;
         size_t wanted = FRAME_HEAD_SIZE + (has_head ? size : 0) - check->pending.len;
@@ -118,7 +118,7 @@ int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes, s
 int ctl_stream_check_end(const struct ctl_stream_check *check, struct tt_err *err)
 {
     return check->has_foot && check->pending.len == 0 ? TT_OK
-                                                      : damaged(check, "the end is missing", err);
+                                                      : damaged(check, "unexpected end of data", err);
 }
 
 void ctl_stream_check_facts(const struct ctl_stream_check *check, struct ctl_stream_facts *ret)
@@ -140,7 +140,7 @@ static int read_hashed(struct reader *reader, char *out, size_t size, size_t *re
     size_t wanted = reader->left < size ? (size_t)reader->left : size;
     size_t got = fread(out, 1, wanted, reader->file);
     if (got != wanted) {
-        return TT_FAIL(err, TT_EIO, "the file could not be read");
+        return TT_FAIL(err, TT_EIO, "cannot read the file");
     }
     reader->left -= got;
     *ret_size = got;
@@ -165,12 +165,12 @@ static int read_header(struct reader *reader, struct tt_buf *header, struct tt_e
         tt_buf_char(&text, c);
         lines += c == '\n';
         if (size == 0 || !tt_buf_ok(&text)) {
-            return TT_FAIL(err, TT_ECORRUPT, "not a backup of tutti");
+            return TT_FAIL(err, TT_ECORRUPT, "not a tutti backup file");
         }
     }
     const struct tt_str magic = TT_STR(CTL_BACKUP_MAGIC);
     if (!tt_str_starts(tt_buf_view(&text), magic)) {
-        return TT_FAIL(err, TT_ECORRUPT, "not a backup of tutti");
+        return TT_FAIL(err, TT_ECORRUPT, "not a tutti backup file");
     }
     if (header != NULL) {
         tt_buf_str(header, tt_str_trim(tt_str_skip(tt_buf_view(&text), magic.len)));
@@ -186,13 +186,13 @@ static int check_trailer(struct reader *reader, struct tt_err *err)
     char hex[2 * HASH_SIZE + 1];
     if (fread(trailer, 1, CTL_BACKUP_TRAILER_SIZE, reader->file) != CTL_BACKUP_TRAILER_SIZE ||
         EVP_DigestFinal_ex(reader->hash, hash, NULL) != 1) {
-        return TT_FAIL(err, TT_EIO, "the file could not be read");
+        return TT_FAIL(err, TT_EIO, "cannot read the file");
     }
     (void)tt_hex_encode(hash, sizeof hash, hex); /* fixed size */
     (void)snprintf(expected, sizeof expected, "\nsha256 %s\n", hex);
     return memcmp(trailer, expected, CTL_BACKUP_TRAILER_SIZE) == 0
                ? TT_OK
-               : TT_FAIL(err, TT_ECORRUPT, "the SHA-256 at its end is another: damaged or cut off");
+               : TT_FAIL(err, TT_ECORRUPT, "SHA-256 mismatch: the file is corrupt or truncated");
 }
 
 static int verify_open(struct reader *reader, struct ctl_stream_facts *ret, struct tt_buf *header,
@@ -225,7 +225,7 @@ int ctl_backup_verify(const char *path, struct ctl_stream_facts *ret, struct tt_
     }
     int r = TT_OK;
     if (fstat(fileno(reader.file), &info) != 0 || info.st_size < CTL_BACKUP_TRAILER_SIZE) {
-        r = TT_FAIL(err, TT_ECORRUPT, "not a backup of tutti");
+        r = TT_FAIL(err, TT_ECORRUPT, "not a tutti backup file");
     }
     reader.hash = EVP_MD_CTX_new();
     if (r == TT_OK &&

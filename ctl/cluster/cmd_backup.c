@@ -175,8 +175,7 @@ static void print_facts(const char *path, const char *said, const struct ctl_str
 {
     yyjson_doc *doc = yyjson_read(header.ptr, header.len, YYJSON_READ_NUMBER_AS_RAW);
     yyjson_val *root = yyjson_doc_get_root(doc);
-    ctl_print("%s: %s; revision %llu of cluster %.*s, taken %.*s: %llu objects and records, "
-              "%llu bytes\n",
+    ctl_print("%s: %s; revision %llu of cluster %.*s, created %.*s: %llu objects and records, %llu bytes\n",
               path, said, (unsigned long long)facts->revision,
               TT_STR_ARG(tt_json_get_str(root, "clusterId")),
               TT_STR_ARG(tt_json_get_str(root, "created")), (unsigned long long)facts->row_count,
@@ -215,7 +214,7 @@ static int run_verify(const struct ctl_args *args, struct tt_err *err)
     tt_buf_init(&header, 4096);
     int r = ctl_backup_verify(args->words[0], &facts, &header, err);
     if (r == TT_OK) {
-        print_facts(args->words[0], "complete and undamaged", &facts, tt_buf_view(&header));
+        print_facts(args->words[0], "verified", &facts, tt_buf_view(&header));
     }
     return r;
 }

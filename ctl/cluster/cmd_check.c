@@ -69,7 +69,7 @@ static void judge(struct look *look, yyjson_val *member)
     } else if (behind > LAG_MAX) {
         add_fault(look, "%.*s is %" PRId64 " entries behind", TT_STR_ARG(name), behind);
     } else if (!is_api_ready(look->check, address)) {
-        add_fault(look, "the API of %.*s (%.*s) is not ready, or not reachable from here",
+        add_fault(look, "the API of %.*s (%.*s) is not ready, or not reachable from this host",
                   TT_STR_ARG(name), TT_STR_ARG(address));
     } else {
         look->fine++;
@@ -96,10 +96,10 @@ static int conclude(struct look *look, struct tt_err *err)
 {
     const char *without = look->check->without;
     if (without != NULL && !look->is_there) {
-        return TT_FAIL(err, TT_ENOTFOUND, "no member is called %s", without);
+        return TT_FAIL(err, TT_ENOTFOUND, "member %s not found", without);
     }
     if (without != NULL && look->faults.len == 0 && look->fine < look->voters / 2 + 1) {
-        add_fault(look, "without %s the cluster stops: it has %" PRIu64 " voters", without,
+        add_fault(look, "stopping %s would lose quorum: the cluster has %" PRIu64 " voters", without,
                   look->voters);
     }
     if (look->faults.len > 0) {
@@ -107,10 +107,10 @@ static int conclude(struct look *look, struct tt_err *err)
     }
     struct tt_str leader = tt_json_get_str(look->status, "leader");
     if (without != NULL) {
-        ctl_print("%s may stop now: all others are in order; %.*s leads\n", without,
+        ctl_print("%s can be stopped: all other voters are healthy; %.*s leads the cluster\n", without,
                   TT_STR_ARG(leader));
     } else {
-        ctl_print("all %" PRIu64 " voters are in order; %.*s leads\n", look->voters,
+        ctl_print("all %" PRIu64 " voters are healthy; %.*s leads the cluster\n", look->voters,
                   TT_STR_ARG(leader));
     }
     return TT_OK;
@@ -128,10 +128,10 @@ static int look_once(const struct check *check, struct tt_err *err)
     struct tt_str leader = tt_json_get_str(look.status, "leader");
     if (leader.len == 0) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "no server leads: a majority must run and reach each other");
+                       "no leader: a quorum of voters must be running and able to reach each other");
     }
     if (!tt_str_eq(leader, tt_json_get_str(look.status, "self"))) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s leads, but does not answer here",
+        return TT_FAIL(err, TT_EUNAVAILABLE, "the leader %.*s does not respond to this client",
                        TT_STR_ARG(leader));
     }
     tt_buf_init(&look.faults, TEXT_MAX);

@@ -55,14 +55,11 @@ static void print_head(yyjson_val *root)
     struct tt_str removed = text_at(root, "removedIndex");
     if (removed.len > 0) {
         tt_buf_printf(&text,
-                      "%.*s was removed from this cluster, whose configuration at index %.*s is "
-                      "without it: stop it, or add it anew (docs/ops/joining.md); what follows is "
-                      "what it knew last\n",
+                      "%.*s was removed from the cluster at index %.*s: stop it, or add it again (docs/ops/joining.md); its last known state follows\n",
                       TT_STR_ARG(text_at(root, "self")), TT_STR_ARG(removed));
     } else if (leader.len == 0) {
         tt_buf_printf(&text,
-                      "%.*s knows no leader: a majority of the voters must run and reach each "
-                      "other (docs/ops/recovery.md)\n",
+                      "%.*s has no leader: a quorum of voters must be running and able to reach each other (docs/ops/recovery.md)\n",
                       TT_STR_ARG(text_at(root, "self")));
     }
     ctl_print_buf(&text);
@@ -74,7 +71,7 @@ static void print_short(yyjson_val *root)
     yyjson_val *member;
     while ((member = yyjson_arr_iter_next(&iter)) != NULL) {
         if (yyjson_get_bool(yyjson_obj_get(member, "diskShort"))) {
-            ctl_print("the disk of %.*s is nearly full: make room there (docs/ops/recovery.md)\n",
+            ctl_print("the disk of %.*s is nearly full: free some space (docs/ops/recovery.md)\n",
                       TT_STR_ARG(text_at(member, "name")));
         }
     }

@@ -66,10 +66,10 @@ static int judge(struct ctl_session *session, struct ctl_doctor_facts *facts, st
     uint32_t count = ctl_doctor_write(facts, &text);
     ctl_print_buf(&text);
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "the nodes could not be looked at");
+        return TT_WRAP(err, r, "cannot list the nodes");
     }
     if (count == 0) {
-        ctl_print("nothing is wrong with the servers and nodes\n");
+        ctl_print("no problems found with the servers and nodes\n");
     }
     return count == 0 ? TT_OK : CTL_CHANGES;
 }
@@ -82,8 +82,7 @@ static int examine(const struct ctl_common *common, struct tt_err *err)
     int r = ctl_leader_open(common, &session, &status, err);
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED || r == TT_ETIMEOUT) {
         return TT_WRAP(err, r,
-                       "no server of the kubeconfig answers; on one of their machines: "
-                       "journalctl -u tuttid-server -n 50");
+                       "no server in the kubeconfig responds; on a server host, run \"journalctl -u tuttid-server -n 50\"");
     }
     if (r != TT_OK) {
         return r; /* missing kubeconfig or invalid credentials; the error has a hint */
@@ -119,10 +118,8 @@ static int run_finalize_upgrade(const struct ctl_args *args, struct tt_err *err)
     }
     int64_t before = tt_json_get_i64(yyjson_doc_get_root(answer.doc), "before", 0);
     int64_t level = tt_json_get_i64(yyjson_doc_get_root(answer.doc), "featureLevel", 0);
-    ctl_print(level > before ? "the cluster uses level %" PRId64
-                               " now: versions that do not know it can neither join nor come back\n"
-                             : "the cluster uses level %" PRId64
-                               " already, the newest that all its servers understand\n",
+    ctl_print(level > before ? "the cluster now uses feature level %" PRId64 "; versions that do not support it cannot join or rejoin\n"
+                             : "the cluster already uses feature level %" PRId64 ", the highest that all servers support\n",
               level);
     return TT_OK;
 }

@@ -66,7 +66,7 @@ static int make_change(struct ctl_session *session, const struct change *change,
                                         .timeout_ms = (change->wait_s + 5) * 1000};
     int r = ctl_ask(session, &request, &answer, err);
     if (r == TT_ETIMEOUT || r == TT_ECLOSED) {
-        return TT_WRAP(err, r, "the change may still be made (next: tuttictl cluster status)");
+        return TT_WRAP(err, r, "the change may still be applied; check with \"tuttictl cluster status\"");
     }
     return r;
 }
@@ -105,7 +105,7 @@ static int take_census(struct ctl_session *session, const char *name, struct cen
 static void print_census(const struct census *census)
 {
     size_t spare = census->voters > 0 ? (census->voters - 1) / 2 : 0;
-    ctl_print("%zu voters; the cluster goes on after losing %zu\n", census->voters, spare);
+    ctl_print("%zu voters; the cluster tolerates the loss of %zu\n", census->voters, spare);
 }
 
 /* Reports whether the status reflects the change. Servers refresh their status ten times a
@@ -166,7 +166,7 @@ static int attempt(struct change *change, bool of_another, struct census *ret, b
         (void)snprintf(change->leader, sizeof change->leader, "%.*s", TT_STR_ARG(leader));
         *ret_led = goes(change, status, "leader", "leaderId");
         if (of_another && (*ret_led || goes(change, status, "self", "selfId"))) {
-            return TT_FAIL(err, TT_ENOTLEADER, "no other server leads");
+            return TT_FAIL(err, TT_ENOTLEADER, "no other server has become the leader");
         }
         r = make_change(session, change, err);
     }
@@ -233,11 +233,10 @@ static int prepare_add(const struct ctl_args *args, struct tt_err *err)
 
 static void report_add(const struct change *change, const struct census *census)
 {
-    ctl_print("%s is a spare member now, id %lld\n"
-              "next: on its machine, with an empty data directory\n"
-              "  tuttid server --name %s --data-dir DIR --peer-listen %s \\\n"
-              "    --join https://HOST:PORT --cert … --key … --ca …\n"
-              "then: tuttictl cluster promote %s\n",
+    ctl_print("%s added as a non-voting member with id %lld\n"
+"next: on its host, with an empty data directory, run\n"
+"  tuttid server --name %s --data-dir DIR --peer-listen %s \\\n    --join https://HOST:PORT --cert … --key … --ca …\n"
+"then: tuttictl cluster promote %s\n",
               change->name, (long long)tt_json_get_i64(census->member, "id", 0), change->name,
               change->peer_address, change->name);
 }
@@ -249,7 +248,7 @@ static int run_add(const struct ctl_args *args, struct tt_err *err)
 
 static void report_promote(const struct change *change, const struct census *census)
 {
-    ctl_print("%s is a voter now\n", change->name);
+    ctl_print("%s promoted to voter\n", change->name);
     print_census(census);
 }
 
@@ -261,8 +260,7 @@ static int run_promote(const struct ctl_args *args, struct tt_err *err)
 static void report_remove(const struct change *change, const struct census *census)
 {
     ctl_print(
-        "%s is no member any more, and its certificate is revoked; stop it and remove its data "
-        "directory\n",
+        "%s removed from the cluster and its certificate revoked; stop it and delete its data directory\n",
         change->name);
     print_census(census);
 }
@@ -276,9 +274,9 @@ static void report_transfer(const struct change *change, const struct census *ce
 {
     (void)change;
     if (census->leader.len > 0) {
-        ctl_print("%.*s leads now\n", TT_STR_ARG(census->leader));
+        ctl_print("leadership transferred to %.*s\n", TT_STR_ARG(census->leader));
     } else {
-        ctl_print("the leadership was handed over\n");
+        ctl_print("leadership transferred\n");
     }
 }
 
@@ -290,7 +288,7 @@ static int run_transfer(const struct ctl_args *args, struct tt_err *err)
 static void report_snapshot(const struct change *change, const struct census *census)
 {
     (void)change;
-    ctl_print("%.*s has a new snapshot\n",
+    ctl_print("snapshot created on %.*s\n",
               TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(census->answer.doc), "self")));
 }
 

@@ -69,7 +69,7 @@ static int make_site(struct ctl_session *session, const char *name, const char *
     if (r != TT_OK && err != NULL) {
         *err = own;
     }
-    return answer.status == 409 ? TT_WRAP(err, r, "--labels are for a new site") : r;
+    return answer.status == 409 ? TT_WRAP(err, r, "--labels can only be set on a new Site") : r;
 }
 
 static int make_token(struct ctl_session *session, const char *name, uint64_t ttl_s,
@@ -91,7 +91,7 @@ static int make_token(struct ctl_session *session, const char *name, uint64_t tt
     if (r == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(answer.doc);
         ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
-        (void)fprintf(stderr, "counts once, until %.*s: tuttictl site join --name %s\n",
+        (void)fprintf(stderr, "single-use token, expires at %.*s; use it with \"tuttictl site join --name %s\"\n",
                       TT_STR_ARG(tt_json_get_str(root, "expires")), name);
     }
     return r;

@@ -79,14 +79,14 @@ static void judge_disk(struct findings *findings, struct tt_str name, struct tt_
 {
     uint64_t free_bytes = sample(metrics, "tutti_disk_free_bytes");
     if (sample(metrics, "tutti_disk_pressure") == 1) {
-        found(findings, "%.*s takes no new objects: its disk is nearly full", TT_STR_ARG(name));
+        found(findings, "%.*s rejects new objects: its disk is nearly full", TT_STR_ARG(name));
     } else if (free_bytes > 0 && free_bytes < DISK_FREE_MIN) {
-        found(findings, "%.*s has %" PRIu64 " MiB of disk left", TT_STR_ARG(name),
+        found(findings, "%.*s has %" PRIu64 " MiB of free disk space", TT_STR_ARG(name),
               free_bytes >> 20);
     } else {
         return;
     }
-    next(findings, "make room there, never below its data directory: du -xsh /var/* | sort -h");
+    next(findings, "free disk space, but never in the data directory: du -xsh /var/* | sort -h");
 }
 
 static void judge_authority(struct findings *findings, struct tt_str name, struct tt_str metrics)
@@ -96,9 +96,9 @@ static void judge_authority(struct findings *findings, struct tt_str name, struc
     if (end_s == 0 || end_s > now_s + AUTHORITY_LEFT_S) {
         return;
     }
-    found(findings, "the authority that %.*s has its certificate from ends in %" PRIu64 " days",
+    found(findings, "the CA that issued the certificate of %.*s expires in %" PRIu64 " days",
           TT_STR_ARG(name), end_s > now_s ? (end_s - now_s) / (24 * 3600) : 0);
-    next(findings, "docs/ops/joining.md, \"A new authority\"");
+    next(findings, "docs/ops/joining.md, \"Rotating the CA\"");
 }
 
 static void judge_certificate(struct findings *findings, struct tt_str name, struct tt_str metrics)
@@ -108,9 +108,9 @@ static void judge_certificate(struct findings *findings, struct tt_str name, str
     if (end_s == 0 || end_s > now_s + CERTIFICATE_LEFT_S) {
         return;
     }
-    found(findings, "the certificate of %.*s ends in %" PRIu64 " minutes and was not renewed",
+    found(findings, "the certificate of %.*s expires in %" PRIu64 " minutes and has not been renewed",
           TT_STR_ARG(name), end_s > now_s ? (end_s - now_s) / 60 : 0);
-    next(findings, "docs/ops/joining.md, \"When a certificate has ended\"");
+    next(findings, "docs/ops/joining.md, \"Replacing an expired certificate\"");
 }
 
 static void judge_server(struct findings *findings, yyjson_val *member, struct tt_str metrics)
@@ -119,24 +119,24 @@ static void judge_server(struct findings *findings, yyjson_val *member, struct t
     bool is_reachable = yyjson_get_bool(yyjson_obj_get(member, "reachable"));
     if (metrics.len == 0) {
         found(findings,
-              is_reachable ? "the API of %.*s does not answer here, though the others reach it"
-                           : "%.*s does not answer, and the others do not reach it either",
+              is_reachable ? "the API of %.*s does not respond, although its peers can reach it"
+                           : "%.*s does not respond, and its peers cannot reach it",
               TT_STR_ARG(name));
         next(findings,
-             is_reachable ? "is %.*s open from here? Else its log says why"
-                          : "on the machine of %.*s: journalctl -u tuttid-server -n 50",
+             is_reachable ? "check that %.*s is reachable from this host, then read the server's log"
+                          : "on the host of %.*s: journalctl -u tuttid-server -n 50",
              TT_STR_ARG(is_reachable ? tt_json_get_str(member, "apiAddress") : name));
         return;
     }
     uint64_t commit = (uint64_t)tt_json_get_i64(findings->facts->status, "commitIndex", 0);
     uint64_t applied = sample(metrics, "tutti_raft_applied_index");
     if (!is_reachable) {
-        found(findings, "%.*s runs, but the leader does not reach its peer port", TT_STR_ARG(name));
-        next(findings, "is %.*s open between the servers?",
+        found(findings, "%.*s is running, but the leader cannot reach its peer port", TT_STR_ARG(name));
+        next(findings, "check that the other servers can reach %.*s",
              TT_STR_ARG(tt_json_get_str(member, "peerAddress")));
     } else if (commit > applied + BEHIND_MAX) {
         found(findings, "%.*s is %" PRIu64 " entries behind", TT_STR_ARG(name), commit - applied);
-        next(findings, "on its machine: iostat -x 1; journalctl -u tuttid-server | grep room");
+        next(findings, "on its host: iostat -x 1; journalctl -u tuttid-server | grep 'disk space'");
     }
     judge_disk(findings, name, metrics);
     judge_certificate(findings, name, metrics);
@@ -178,16 +178,15 @@ static void judge_cluster(struct findings *findings, const struct census *census
     yyjson_val *status = findings->facts->status;
     uint32_t needed = census->voters / 2 + 1;
     if (tt_json_get_str(status, "leader").len == 0) {
-        found(findings, "no server leads, so nothing can be written");
+        found(findings, "the cluster has no leader and cannot accept writes");
         next(findings,
-             "start servers until %" PRIu32 " of %" PRIu32
-             " run and reach each other; lost for good: docs/ops/recovery.md",
+             "start servers until %" PRIu32 " of %" PRIu32 " can reach each other; if they are permanently lost, see docs/ops/recovery.md",
              needed, census->voters);
     } else if (census->voters > 1 && census->fine <= needed) {
-        found(findings, "the cluster stops when it loses one more server");
+        found(findings, "the cluster will lose quorum if one more server fails");
         next(findings, census->fine < census->voters
-                           ? "bring back what is named below, and restart nothing else"
-                           : "add a third one: docs/ops/joining.md");
+                           ? "restore the servers listed below, and do not restart any others"
+                           : "add a third server: docs/ops/joining.md");
     }
 }
 
@@ -195,13 +194,13 @@ static void judge_versions(struct findings *findings, const struct census *censu
 {
     uint64_t level = (uint64_t)tt_json_get_i64(findings->facts->status, "featureLevel", 0);
     if (census->differ) {
-        found(findings, "the servers run different versions: an upgrade was not finished");
-        next(findings, "ansible-playbook -i INVENTORY playbooks/site.yml goes on where it stopped");
+        found(findings, "the servers run different versions: an upgrade is incomplete");
+        next(findings, "resume the upgrade: ansible-playbook -i INVENTORY playbooks/site.yml");
     } else if (census->level > level && census->level != UINT64_MAX && level > 0) {
-        found(findings, "all servers understand level %" PRIu64 ", the cluster uses %" PRIu64,
+        found(findings, "all servers support feature level %" PRIu64 ", but the cluster uses %" PRIu64,
               census->level, level);
         next(findings,
-             "tuttictl cluster finalize-upgrade, once you will not go back to the version before");
+             "tuttictl cluster finalize-upgrade, once you no longer need to roll back");
     }
 }
 
@@ -218,7 +217,7 @@ static void judge_node(struct findings *findings, yyjson_val *node)
             !tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
             found(findings, "node %.*s is not ready: %.*s", TT_STR_ARG(name),
                   TT_STR_ARG(tt_json_get_str(condition, "message")));
-            next(findings, "tuttictl why node/%.*s; there: journalctl -u tuttid-agent -n 50",
+            next(findings, "tuttictl why node/%.*s; on the node: journalctl -u tuttid-agent -n 50",
                  TT_STR_ARG(name));
         }
     }

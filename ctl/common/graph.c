@@ -73,7 +73,7 @@ static int read_graph(yyjson_val *changes, struct graph *ret, struct tt_err *err
     yyjson_val *change;
     size_t i, n;
     if (yyjson_arr_size(changes) > NODES_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "more than %d of them", NODES_MAX);
+        return TT_FAIL(err, TT_ETOOLARGE, "the graph has more than %d nodes", NODES_MAX);
     }
     ret->nodes = tt_xcalloc(yyjson_arr_size(changes) + 1, sizeof *ret->nodes);
     yyjson_arr_foreach(changes, i, n, change)
@@ -262,7 +262,7 @@ int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_words *words, cons
         at++;
     }
     if (at == count) {
-        return TT_FAIL(err, TT_EBADREQUEST, "-o %s: give text, dot or svg", form);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be text, dot or svg", form);
     }
     int r = read_graph(nodes, &graph, err);
     if (r == TT_OK) {

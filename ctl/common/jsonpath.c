@@ -61,12 +61,12 @@ int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool 
         inside = tt_str_skip(tt_str_head(path, path.len - 1), 1);
     }
     if (inside.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "an empty path: give one such as {.status.phase}");
+        return TT_FAIL(err, TT_EBADREQUEST, "empty JSONPath: specify a path such as {.status.phase}");
     }
     int r = begin(&f, root, &from);
     r = r == TT_OK ? parse(&f, inside, &parsed) : r;
     if (r == TT_OK && !tt_json_path_is_definite(parsed)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "\"%.*s\" may lead to more than one value",
+        r = TT_FAIL(err, TT_EBADREQUEST, "JSONPath \"%.*s\" may match more than one value",
                     TT_STR_ARG(path));
     }
     yyjson_mut_val *val = r == TT_OK ? tt_json_path_get(parsed, from) : NULL;
@@ -135,7 +135,7 @@ static int write_values(struct filling *f, yyjson_mut_val *root, struct tt_str p
                                               (int)name.len - 2, name.ptr + 1, TT_STR_ARG(tail))
                             : NULL;
             r = way != NULL ? write_values(f, root, tt_str_c(way), is_first)
-                            : TT_FAIL(f->err, TT_EBADREQUEST, "\"%.*s\": a quoted name is missing",
+                            : TT_FAIL(f->err, TT_EBADREQUEST, "JSONPath \"%.*s\": expected a quoted name",
                                       TT_STR_ARG(path));
             is_first = is_first && f->buf->len == before;
         }
@@ -190,7 +190,7 @@ static int cut_tag(struct tt_str *rest, struct tt_str *ret_text, struct tt_str *
             quote = c;
         }
     }
-    return TT_FAIL(err, TT_EBADREQUEST, "\"%.*s\": a brace without its end", TT_STR_ARG(*rest));
+    return TT_FAIL(err, TT_EBADREQUEST, "unclosed brace in \"%.*s\"", TT_STR_ARG(*rest));
 }
 
 /* Consumes the body of the {range} that was just read, including its matching {end}. */
@@ -205,7 +205,7 @@ static int cut_body(struct tt_str *rest, struct tt_str *ret_body, struct tt_err 
             return r;
         }
         if (tag.ptr == NULL) {
-            return TT_FAIL(err, TT_EBADREQUEST, "a {range} without its {end}");
+            return TT_FAIL(err, TT_EBADREQUEST, "{range} has no matching {end}");
         }
         *ret_body = tt_str(begin, (size_t)(text.ptr + text.len - begin));
         depth += tt_str_starts(tag, TT_STR("range ")) - tt_str_eq_c(tag, "end");
@@ -220,7 +220,7 @@ static int fill_range(struct filling *f, yyjson_mut_val *root, struct tt_str pat
 {
     struct tt_json_found values = {.count = 0};
     int r = depth < RANGES_MAX ? find_values(f, root, path, &values)
-                               : TT_FAIL(f->err, TT_EBADREQUEST, "too many ranges in one another");
+                               : TT_FAIL(f->err, TT_EBADREQUEST, "ranges are nested too deeply");
     for (size_t i = 0; r == TT_OK && i < values.count; i++) {
         r = fill(f, values.items[i], body, depth + 1);
     }

@@ -59,12 +59,12 @@ static int join_page(void *ctx, yyjson_val *root, struct tt_err *err)
         (void)tt_json_remove_path(first, "metadata.continue"); /* absent if this is the only page */
         (void)tt_json_remove_path(first, "metadata.remainingItemCount");
         joining->items = yyjson_mut_obj_get(first, "items");
-        return joining->items != NULL ? TT_OK : TT_FAIL(err, TT_EPROTO, "the answer is no list");
+        return joining->items != NULL ? TT_OK : TT_FAIL(err, TT_EPROTO, "the response is not a list");
     }
     yyjson_arr_foreach(yyjson_obj_get(root, "items"), index, count, item)
     {
         if (!yyjson_mut_arr_append(joining->items, yyjson_val_mut_copy(joining->doc, item))) {
-            return TT_FAIL(err, TT_ETOOLARGE, "there is no room for the list");
+            return TT_FAIL(err, TT_ETOOLARGE, "the list is too large");
         }
     }
     return TT_OK;
@@ -78,7 +78,7 @@ int ctl_list(struct ctl_session *session, struct tt_str path, struct ctl_answer 
     int r = ctl_list_pages(session, &listing, err);
     if (r == TT_OK) {
         ret->doc = yyjson_mut_doc_imut_copy(joining.doc, NULL);
-        r = ret->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "there is no room for the list");
+        r = ret->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the list is too large");
     }
     yyjson_mut_doc_free(joining.doc);
     return r;

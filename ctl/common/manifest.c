@@ -61,8 +61,7 @@ static int check_object(const struct ctl_object *object, struct tt_err *err)
     static const char *const needed[] = {"apiVersion", "kind"};
     if (!yyjson_mut_is_obj(object->root)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s:%u: not an object: fields such as apiVersion and kind "
-                       "are expected",
+                       "%s:%u: expected an object with apiVersion and kind",
                        object->source, object->line);
     }
     for (size_t i = 0; i < sizeof needed / sizeof needed[0]; i++) {
@@ -239,7 +238,7 @@ static int read_stdin(struct tt_buf *buf, struct tt_err *err)
     for (;;) {
         char *at = tt_buf_reserve(buf, READ_SIZE);
         if (at == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "standard input: more than 64 MiB");
+            return TT_FAIL(err, TT_ETOOLARGE, "standard input exceeds 64 MiB");
         }
         ssize_t size = read(STDIN_FILENO, at, READ_SIZE);
         if (size < 0 && errno == EINTR) {
@@ -332,7 +331,7 @@ static int read_path(struct ctl_manifest *manifest, const char *path, unsigned d
     }
     if (strncmp(path, "http://", 7) == 0 || strncmp(path, "https://", 8) == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s: fetch it first (curl -fsSL URL | tuttictl apply -f -)", path);
+                       "%s: URLs are not supported; use \"curl -fsSL URL | tuttictl apply -f -\"", path);
     }
     bool is_dir = strcmp(path, "-") != 0 && stat(path, &info) == 0 && S_ISDIR(info.st_mode);
     return is_dir ? read_directory(manifest, path, depth, recursive, err)
@@ -380,7 +379,7 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
     }
     if (manifest->count == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s: no objects in it (files end in .yaml, .yml or .json)",
+                       "%s: no objects found (recognized file extensions are .yaml, .yml and .json)",
                        sources->count > 0 ? sources->items[0] : "-f");
     }
     needs_first(manifest);

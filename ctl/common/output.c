@@ -27,7 +27,7 @@ int ctl_format_parse(const char *text, enum ctl_format *ret, struct tt_err *err)
             return TT_OK;
         }
     }
-    return TT_FAIL(err, TT_EBADREQUEST, "-o \"%s\": give json, yaml, name or wide", text);
+    return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be json, yaml, name or wide", text);
 }
 
 void ctl_write_json(struct tt_buf *buf, const yyjson_val *val)
@@ -90,7 +90,7 @@ void ctl_print_buf(const struct tt_buf *buf)
 int ctl_output_end(struct tt_err *err)
 {
     if (fflush(stdout) != 0 || ferror(stdout)) {
-        return TT_FAIL(err, TT_EIO, "standard output could not be written");
+        return TT_FAIL(err, TT_EIO, "cannot write to standard output");
     }
     return TT_OK;
 }

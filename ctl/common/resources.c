@@ -168,11 +168,11 @@ static int unknown(const struct ctl_resources *resources, struct tt_str name, st
         }
     }
     if (nearest != NULL) {
-        return TT_FAIL(err, TT_ENOTFOUND, "no resource is called \"%.*s\": %.*s?", TT_STR_ARG(name),
+        return TT_FAIL(err, TT_ENOTFOUND, "the server doesn't have a resource type \"%.*s\"; did you mean \"%.*s\"?", TT_STR_ARG(name),
                        TT_STR_ARG(nearest->plural));
     }
     return TT_FAIL(err, TT_ENOTFOUND,
-                   "no resource is called \"%.*s\": tuttictl api-resources lists all",
+                   "the server doesn't have a resource type \"%.*s\"; run \"tuttictl api-resources\"",
                    TT_STR_ARG(name));
 }
 
@@ -208,7 +208,7 @@ int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_
         }
     }
     return TT_FAIL(err, TT_ENOTFOUND,
-                   "the cluster serves no %.*s of %.*s: tuttictl api-resources lists what it does",
+                   "no matches for kind \"%.*s\" in version \"%.*s\"; run \"tuttictl api-resources\"",
                    TT_STR_ARG(kind), TT_STR_ARG(api_version));
 }
 

@@ -33,7 +33,7 @@ static int connect_with(struct ctl_session *session, const struct ctl_common *co
 static int lead_to_site(struct tt_kubeconfig *kubeconfig, const char *site, struct tt_err *err)
 {
     if (kubeconfig->path != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--site: this kubeconfig leads to a site already");
+        return TT_FAIL(err, TT_EBADREQUEST, "--site: the kubeconfig already points to a site");
     }
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, 4096);
@@ -49,8 +49,7 @@ static int load(const struct ctl_common *common, struct ctl_session *session, st
     int r = tt_kubeconfig_load(common->kubeconfig, common->context, &session->kubeconfig, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r,
-                       "no usable kubeconfig (give --kubeconfig FILE, or make one with tuttictl "
-                       "kubeconfig)");
+                       "cannot load a kubeconfig (specify --kubeconfig FILE, or create one with \"tuttictl kubeconfig\")");
     }
     if (common->site != NULL) {
         r = lead_to_site(session->kubeconfig, common->site, err);
@@ -147,7 +146,7 @@ static void say_ended(const struct tt_kubeconfig *kubeconfig, char *why, size_t 
         tt_pki_cert_info(tt_str_c(kubeconfig->cert_pem), &info, NULL) == TT_OK &&
         info.not_after_ms <= tt_clock_wall_ms(tt_clock_real())) {
         (void)tt_time_format(info.not_after_ms, end);
-        (void)snprintf(why, why_size, "their certificate ended at %s", end);
+        (void)snprintf(why, why_size, "certificate expired at %s", end);
     }
 }
 
@@ -156,29 +155,26 @@ static int explain(const struct ctl_session *session, int r, struct tt_err *err)
     const struct tt_endpoint *first = &session->kubeconfig->endpoint[0];
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED) {
         return TT_WRAP(err, r,
-                       "no answer from %s:%u or its fellows (are they running? see the log of "
-                       "tuttid)",
+                       "no response from %s:%u or the other servers (check that tuttid is running, and read its log)",
                        first->host, first->port);
     }
     if (r == TT_ETIMEOUT) {
-        return TT_WRAP(err, r, "%s:%u takes too long: does a server lead? (next: tuttictl doctor)",
+        return TT_WRAP(err, r, "request to %s:%u timed out; the cluster may have no leader (run \"tuttictl doctor\")",
                        first->host, first->port);
     }
     /* A server that rejects the client certificate sends a TLS alert. Any other TLS failure means
      * that the client could not verify the server. */
     bool is_refused = r == TT_EUNAUTHORIZED || (err != NULL && strstr(tt_err_cause(err), "alert"));
     if ((r == TT_ETLS || r == TT_EUNAUTHORIZED) && is_refused) {
-        char why[96] = "revoked, or of another cluster";
+        char why[96] = "revoked, or issued by another cluster";
         say_ended(session->kubeconfig, why, sizeof why);
         return TT_WRAP(err, r,
-                       "%s:%u does not accept these credentials (%s): have new ones issued "
-                       "(tuttictl pki issue or pki join), or use others (--kubeconfig)",
+                       "%s:%u rejected the credentials (%s): get new ones with \"tuttictl pki issue\" or \"tuttictl pki join\", or use another --kubeconfig",
                        first->host, first->port, why);
     }
     if (r == TT_ETLS || r == TT_EUNAUTHORIZED) {
         return TT_WRAP(err, r,
-                       "%s:%u cannot be trusted: is it a server of this kubeconfig's cluster? "
-                       "(certificate-authority and server addresses)",
+                       "cannot verify the certificate of %s:%u: check certificate-authority and the server addresses in the kubeconfig",
                        first->host, first->port);
     }
     return r;
@@ -240,7 +236,7 @@ int ctl_ask(struct ctl_session *session, const struct ctl_request *request, stru
     ret->doc = yyjson_read(text, ret->body.len, YYJSON_READ_NUMBER_AS_RAW);
     return ret->doc != NULL
                ? TT_OK
-               : TT_FAIL(err, TT_EPROTO, "%.*s: the answer is not JSON", TT_STR_ARG(request->path));
+               : TT_FAIL(err, TT_EPROTO, "%.*s: the response is not valid JSON", TT_STR_ARG(request->path));
 }
 
 int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_answer *ret,

@@ -110,7 +110,7 @@ static struct tt_str keep_page(struct site *site, struct tt_str text)
     yyjson_doc *doc =
         yyjson_read(text.ptr != NULL ? text.ptr : "", text.len, YYJSON_READ_NUMBER_AS_RAW);
     if (doc == NULL) {
-        (void)TT_FAIL(&site->failure, TT_EPROTO, "the answer is not JSON");
+        (void)TT_FAIL(&site->failure, TT_EPROTO, "the response is not valid JSON");
         return TT_STR("");
     }
     struct page *page = TT_NEW(struct page);
@@ -148,7 +148,7 @@ static void miss(struct site *site, const struct tt_err *why)
     char text[1024];
     if (!site->is_missing) {
         (void)tt_err_format(why, text, sizeof text); /* truncation is acceptable */
-        (void)fprintf(stderr, "%s is missing: %s\n", site->name, text);
+        (void)fprintf(stderr, "site %s is unavailable: %s\n", site->name, text);
         site->is_missing = true;
         site->asking->missing++;
     }
@@ -157,7 +157,7 @@ static void miss(struct site *site, const struct tt_err *why)
 static void see_again(struct site *site)
 {
     if (site->is_missing) {
-        (void)fprintf(stderr, "%s is back\n", site->name);
+        (void)fprintf(stderr, "site %s is available again\n", site->name);
         site->is_missing = false;
         site->asking->missing--;
     }
@@ -378,7 +378,7 @@ static int ask_all(struct asking *asking, struct tt_err *err)
 static int add_site(struct asking *asking, struct tt_str name, struct tt_err *err)
 {
     if (name.len == 0 || asking->count == SITES_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--sites: all, or up to %d names with commas",
+        return TT_FAIL(err, TT_EBADREQUEST, "--sites must be \"all\" or up to %d comma-separated names",
                        SITES_MAX);
     }
     struct site *site = &asking->sites[asking->count++];
@@ -405,7 +405,7 @@ static int find_sites(struct ctl_session *session, struct asking *asking, struct
     }
     int r = ctl_get(session, TT_STR("/apis/site.tutti.dev/v1/sites"), &answer, err);
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "the list of sites");
+        return TT_WRAP(err, r, "cannot list the sites");
     }
     yyjson_arr_iter iter =
         yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(answer.doc), "items"));
@@ -437,7 +437,7 @@ int ctl_sites_ask(struct ctl_session *session, const struct ctl_sites_question *
     int r = find_sites(session, &asking, err);
     r = r == TT_OK ? ask_all(&asking, err) : r;
     if (r == TT_OK && asking.missing > 0) {
-        r = TT_FAIL(err, TT_EUNAVAILABLE, "%zu of %zu sites are missing", asking.missing,
+        r = TT_FAIL(err, TT_EUNAVAILABLE, "%zu of %zu sites are unavailable", asking.missing,
                     asking.count);
     }
     free_sites(&asking);

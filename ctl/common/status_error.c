@@ -64,16 +64,15 @@ static struct tt_str mistyped_field(struct tt_str message)
 static const char *next_step(int code, bool has_fields)
 {
     if (has_fields) {
-        return "correct it and apply again (tuttictl apply --validate=ignore drops unknown fields)";
+        return "correct the manifest and apply again (--validate=ignore drops unknown fields)";
     }
     switch (code) {
     case TT_EFORBIDDEN:
-        return "correct what it names, ask an administrator, or use other credentials "
-               "(--kubeconfig)";
+        return "correct the problem above, contact an administrator, or use other credentials (--kubeconfig)";
     case TT_ECONFLICT:
-        return "someone else changes it: look (tuttictl get … -o yaml) and apply again";
+        return "the object was modified concurrently: inspect it (tuttictl get … -o yaml) and apply again";
     case TT_ENOTFOUND:
-        return "is its namespace there? tuttictl get namespaces";
+        return "check that the namespace exists: tuttictl get namespaces";
     case TT_EINVALID:
     case TT_EBADREQUEST:
         return "correct the manifest and apply again";
@@ -81,7 +80,7 @@ static const char *next_step(int code, bool has_fields)
     case TT_ETIMEOUT:
     case TT_ECLOSED:
     case TT_EBUSY:
-        return "tuttictl cluster status; then apply again (applying twice does no harm)";
+        return "check \"tuttictl cluster status\", then apply again (apply is idempotent)";
     default:
         return NULL;
     }

@@ -101,7 +101,7 @@ void ctl_table_write(struct ctl_table *table, struct tt_buf *buf)
         }
     }
     if (table->dropped > 0) {
-        (void)fprintf(stderr, "%zu more rows are not shown: select fewer, or use -o json\n",
+        (void)fprintf(stderr, "%zu more rows omitted: narrow the selection, or use -o json\n",
                       (table->dropped + table->column_count - 1) / table->column_count);
     }
     tt_buf_reset(&table->text);

@@ -21,7 +21,7 @@ static int add_slashed(const struct ctl_resources *resources, const char *word,
     const struct ctl_resource *resource = NULL;
     bool has_slash = tt_str_find(name, '/') >= 0;
     if (!has_slash || !tt_str_cut(&name, '/', &type) || type.len == 0 || name.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": give TYPE/NAME, as the other words do", word);
+        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": expected TYPE/NAME; this form cannot be mixed with other arguments", word);
     }
     int r = ctl_resources_find(resources, type, &resource, err);
     return r != TT_OK ? r : add(targets, resource, name, err);
@@ -56,7 +56,7 @@ static int add_type(const struct ctl_resources *resources, struct tt_str type,
         struct tt_str name = tt_str_c(names[i]);
         r = name.len > 0 && tt_str_find(name, '/') < 0
                 ? add(targets, resource, name, err)
-                : TT_FAIL(err, TT_EBADREQUEST, "\"%s\" is not a name", names[i]);
+                : TT_FAIL(err, TT_EBADREQUEST, "invalid resource name \"%s\"", names[i]);
     }
     return r;
 }
@@ -68,7 +68,7 @@ int ctl_targets_parse(const struct ctl_resources *resources, const char *const *
     if (word_count == 0) {
         return TT_FAIL(
             err, TT_EBADREQUEST,
-            "say what: TYPE, TYPE NAME or TYPE/NAME (tuttictl api-resources lists types)");
+            "you must specify TYPE, TYPE NAME or TYPE/NAME; run \"tuttictl api-resources\" to list the types");
     }
     int r = TT_OK;
     if (strchr(words[0], '/') != NULL) {

@@ -31,7 +31,7 @@ static bool take_line(struct ctl_events *events, struct tt_str line)
 {
     yyjson_doc *doc = yyjson_read(line.ptr, line.len, YYJSON_READ_NUMBER_AS_RAW);
     if (doc == NULL) {
-        (void)TT_FAIL(&events->err, TT_EPROTO, "the watch sent a line that is not JSON");
+        (void)TT_FAIL(&events->err, TT_EPROTO, "watch event is not valid JSON");
         return false;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
@@ -58,7 +58,7 @@ bool ctl_events_take(struct ctl_events *events, struct tt_str bytes)
         ptrdiff_t end = tt_str_find(bytes, '\n');
         tt_buf_str(&events->pending, end < 0 ? bytes : tt_str_head(bytes, (size_t)end));
         if (!tt_buf_ok(&events->pending)) {
-            (void)TT_FAIL(&events->err, TT_ETOOLARGE, "the watch sent a line over 8 MiB");
+            (void)TT_FAIL(&events->err, TT_ETOOLARGE, "watch event exceeds 8 MiB");
             return false;
         }
         if (end < 0) {
@@ -111,7 +111,7 @@ int ctl_deadline_parse(const char *text, uint64_t default_s, uint64_t *ret_deadl
 {
     int64_t ns = 0;
     if (text != NULL && (!tt_duration_parse(tt_str_c(text), &ns) || ns < 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--timeout=%s: give 30s, 5m or 1h", text);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h", text);
     }
     uint64_t ms = text != NULL ? (uint64_t)ns / NS_PER_MS : default_s * 1000;
     *ret_deadline_ms = tt_clock_ms(tt_clock_real()) + ms;

@@ -35,7 +35,7 @@ int ctl_workload_each(struct ctl_workload *workload, void *ctx,
     for (size_t i = 0; r == TT_OK && i < workload->targets.count; i++) {
         const struct ctl_target *target = &workload->targets.items[i];
         if (target->name.len == 0) {
-            return TT_FAIL(err, TT_EBADREQUEST, "name them: TYPE/NAME");
+            return TT_FAIL(err, TT_EBADREQUEST, "a resource name is required: use TYPE/NAME");
         }
         tt_buf_reset(&workload->label);
         ctl_resource_label(target->resource, target->name, &workload->label);
@@ -55,7 +55,7 @@ int ctl_workload_check_rolls(const struct ctl_workload *workload, const struct c
         }
     }
     return TT_FAIL(err, TT_EBADREQUEST,
-                   "%s: only Deployments, StatefulSets and DaemonSets roll out",
+                   "%s: only Deployments, StatefulSets and DaemonSets support rollouts",
                    workload->label.ptr);
 }
 

@@ -100,7 +100,7 @@ static int describe(struct look *look, yyjson_val *object, struct tt_err *err)
     ctl_page_write(page, &text);
     ctl_print_buf(&text);
     if (r == TT_OK && !tt_buf_ok(&text)) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "the description is larger than %d MiB",
+        r = TT_FAIL(err, TT_ETOOLARGE, "the description exceeds %d MiB",
                     TEXT_SIZE_MAX >> 20);
     }
     return r;
@@ -190,7 +190,7 @@ static int print_events(struct look *look, const struct ctl_event_query *query, 
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     int r = ctl_events_write(look->session, query, &text, &version, err);
     if (r == TT_OK && text.len == 0 && !watch) {
-        (void)fprintf(stderr, "no events\n");
+        (void)fprintf(stderr, "No events found.\n");
     }
     ctl_print_buf(&text);
     if (r != TT_OK || !watch || fflush(stdout) != 0) {
@@ -216,7 +216,7 @@ static int run_events(const struct ctl_args *args, struct tt_err *err)
     }
     if (r == TT_OK && (look->targets.count > 1 ||
                        (look->targets.count == 1 && look->targets.items[0].name.len == 0))) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "give one object, TYPE/NAME, or none");
+        r = TT_FAIL(err, TT_EBADREQUEST, "expected at most one object, as TYPE/NAME");
     }
     TT_AUTO_BUF struct tt_buf fields;
     tt_buf_init(&fields, 4096);

@@ -128,10 +128,10 @@ static void show_env_from(const struct ctl_description *d, const char *label, yy
         yyjson_val *map = yyjson_obj_get(source, "configMapRef");
         yyjson_val *reference = map != NULL ? map : yyjson_obj_get(source, "secretRef");
         struct tt_str prefix = tt_json_get_str(source, "prefix");
-        tt_buf_printf(&text, "every key of %s %.*s%s", map != NULL ? "ConfigMap" : "Secret",
+        tt_buf_printf(&text, "all keys of %s %.*s%s", map != NULL ? "ConfigMap" : "Secret",
                       TT_STR_ARG(tt_json_get_str(reference, "name")), optional_of(reference));
         if (prefix.len > 0) {
-            tt_buf_printf(&text, ", names prefixed with %.*s", TT_STR_ARG(prefix));
+            tt_buf_printf(&text, ", with prefix %.*s", TT_STR_ARG(prefix));
         }
         tt_buf_char(&text, '\n');
     }

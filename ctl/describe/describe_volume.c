@@ -14,28 +14,28 @@ struct source {
 };
 static const struct source sources[] = {
     {"configMap",
-     "ConfigMap (its keys as files)",
+     "ConfigMap (a volume populated by a ConfigMap)",
      {{"Name", "name", describe_text},
       {"Optional", "optional", describe_if_any},
       {"Items", "items", show_items}}},
     {"secret",
-     "Secret (its keys as files)",
+     "Secret (a volume populated by a Secret)",
      {{"SecretName", "secretName", describe_text},
       {"Optional", "optional", describe_if_any},
       {"Items", "items", show_items}}},
     {"emptyDir",
-     "EmptyDir (a directory that lives as long as the Pod)",
+     "EmptyDir (a temporary directory that shares a pod's lifetime)",
      {{"Medium", "medium", describe_if_any}, {"SizeLimit", "sizeLimit", describe_if_any}}},
     {"hostPath",
-     "HostPath (a path of the node)",
+     "HostPath (bare host directory volume)",
      {{"Path", "path", describe_text}, {"HostPathType", "type", describe_if_any}}},
     {"persistentVolumeClaim",
-     "PersistentVolumeClaim (of the same namespace)",
+     "PersistentVolumeClaim (a reference to a PersistentVolumeClaim in the same namespace)",
      {{"ClaimName", "claimName", describe_text}, {"ReadOnly", "readOnly", describe_if_any}}},
-    {"downwardAPI", "DownwardAPI (what the Pod knows of itself)", {{"Items", "items", show_items}}},
-    {"projected", "Projected (several sources in one)", {{"Sources", "sources", show_projected}}},
+    {"downwardAPI", "DownwardAPI (a volume populated by information about the pod)", {{"Items", "items", show_items}}},
+    {"projected", "Projected (a volume that contains injected data from multiple sources)", {{"Sources", "sources", show_projected}}},
     {"nfs",
-     "NFS (a directory of a file server)",
+     "NFS (an NFS mount that lasts the lifetime of a pod)",
      {{"Server", "server", describe_text},
       {"Path", "path", describe_text},
       {"ReadOnly", "readOnly", describe_if_any}}},
@@ -74,7 +74,7 @@ static void show_projected(const struct ctl_description *d, const char *label, y
             tt_buf_printf(&text, "%s %.*s\n", map != NULL ? "ConfigMap" : "Secret",
                           TT_STR_ARG(tt_json_get_str(map != NULL ? map : secret, "name")));
         } else if (token != NULL) {
-            tt_buf_printf(&text, "token of the ServiceAccount, valid for %llds\n",
+            tt_buf_printf(&text, "ServiceAccount token, valid for %llds\n",
                           (long long)tt_json_get_i64(token, "expirationSeconds", 3600));
         } else if (yyjson_obj_get(source, "downwardAPI") != NULL) {
             tt_buf_c(&text, "DownwardAPI\n");

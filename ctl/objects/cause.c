@@ -61,9 +61,9 @@ static bool find_in_container(yyjson_val *status, struct tt_buf *text)
     }
     tt_buf_printf(text, "container %.*s ", TT_STR_ARG(tt_json_get_str(status, "name")));
     if (is_unready) {
-        tt_buf_c(text, "runs and is not ready: its readiness probe has not succeeded");
+        tt_buf_c(text, "is running but not ready: its readiness probe has not succeeded");
     } else {
-        tt_buf_c(text, is_broken ? "waits: " : "has ended: ");
+        tt_buf_c(text, is_broken ? "waits: " : "has terminated: ");
         write_reason(text, is_broken ? waiting : ended);
     }
     if (exit != NULL) {
@@ -102,12 +102,12 @@ static void find_in_pod(yyjson_val *pod, yyjson_val *related, struct ctl_cause *
         write_reason(&cause->text, yyjson_obj_get(pod, "status"));
         (void)find_in_containers(pod, &cause->text);
     } else if (unplaced != NULL) {
-        tt_buf_c(&cause->text, "has no node: ");
+        tt_buf_c(&cause->text, "is not scheduled: ");
         tt_buf_str(&cause->text, tt_json_get_str(unplaced, "message"));
     } else if (tt_str_eq_c(phase, "Succeeded") || find_in_containers(pod, &cause->text)) {
         return;
     } else if (node.len == 0) {
-        tt_buf_c(&cause->text, "has no node: the scheduler has not looked at it yet");
+        tt_buf_c(&cause->text, "is not scheduled: the scheduler has not processed it yet");
     } else if (unready != NULL || !tt_str_eq_c(phase, "Running")) {
         tt_buf_printf(&cause->text, "has not started yet on %.*s", TT_STR_ARG(node));
         cause->next = (struct ctl_object_id){TT_STR("v1"), TT_STR("Node"), TT_STR(""), node};
@@ -227,8 +227,7 @@ static void find_in_claim(yyjson_val *claim, yyjson_val *related, struct ctl_cau
         tt_buf_c(&cause->text, "has lost its volume");
     } else if (!tt_str_eq_c(phase, "Bound")) {
         tt_buf_c(&cause->text,
-                 "has no volume yet: it gets one when a pod that uses it is placed, or "
-                 "when there is one that fits");
+                 "is not bound: it is waiting for a pod that uses it to be scheduled, or for a matching volume");
     }
 }
 
@@ -406,12 +405,12 @@ static void find_in_deletion(yyjson_val *object, struct ctl_cause *cause)
 {
     yyjson_val *finalizer;
     size_t i, n;
-    tt_buf_printf(&cause->text, "is being deleted since %.*s",
+    tt_buf_printf(&cause->text, "has been terminating since %.*s",
                   TT_STR_ARG(tt_json_get_str(object, "metadata.deletionTimestamp")));
     yyjson_arr_foreach(tt_json_get(object, "metadata.finalizers"), i, n, finalizer)
     {
         tt_buf_printf(&cause->text, "%s%.*s",
-                      i == 0 ? ", and held until its finalizers go: " : ", ",
+                      i == 0 ? ", waiting for finalizers: " : ", ",
                       TT_STR_ARG(tt_json_str_of(finalizer)));
     }
 }

@@ -123,7 +123,7 @@ static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_
         int r = ask_stacks(chain, id, cause, err);
         return r != TT_OK || cause->text.len > 0
                    ? r
-                   : TT_FAIL(err, TT_ENOTFOUND, "there is none, and no stack is about to make it");
+                   : TT_FAIL(err, TT_ENOTFOUND, "not found, and no Stack is about to create it");
     }
     int r = read_related(chain, object, &related, err);
     ctl_cause_find(object, related, cause);
@@ -172,7 +172,7 @@ static int follow(struct chain *chain, const struct ctl_object_id *id, size_t mo
     }
     if (cause->text.len == 0) { /* its dependents will be ready shortly */
         if (chain->depth == 0) {
-            write_link(chain, id, 0, TT_STR("it is there and ready"));
+            write_link(chain, id, 0, TT_STR("exists and is ready"));
         }
         return TT_OK;
     }
@@ -213,7 +213,7 @@ static void write_owners(struct chain *chain, const struct ctl_object_id *id)
     while (count < LINKS_MAX &&
            chain->reader->get(chain->reader->ctx, &at, &object, NULL) == TT_OK &&
            find_owner(object, &at, &owner)) {
-        tt_buf_c(chain->text, count == 0 ? "It is there for " : ", for ");
+        tt_buf_c(chain->text, count == 0 ? "Created for " : ", for ");
         write_object(chain->text, &owner);
         at = owner;
         count++;

@@ -221,7 +221,7 @@ static int find_namespace(const struct apply *apply, struct subject *subject, st
     }
     if (own.len > 0 && given.len > 0 && !tt_str_eq(own, given)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "metadata.namespace is %.*s, but --namespace is %.*s: drop one of them",
+                       "metadata.namespace \"%.*s\" does not match --namespace \"%.*s\"; remove one of them",
                        TT_STR_ARG(own), TT_STR_ARG(given));
     }
     subject->ns = own.len > 0 ? own : ctl_session_namespace(apply->session);
@@ -307,7 +307,7 @@ static void keep_result(struct apply *apply, const struct subject *subject)
 
 static const char *dry_suffix(const struct apply *apply)
 {
-    static const char *const suffix[] = {"", " (client dry run)", " (server dry run)"};
+    static const char *const suffix[] = {"", " (dry run)", " (server dry run)"};
     return suffix[apply->dry];
 }
 
@@ -394,8 +394,8 @@ static int apply_all(struct apply *apply, const struct ctl_manifest *manifest, s
     int r = print_results(apply);
     TT_ASSERT(r == TT_OK);
     if (failed > 0) {
-        return TT_FAIL(err, first, "%zu of %zu objects not applied%s", failed, manifest->count,
-                       apply->prune != NULL ? ", nothing pruned" : "");
+        return TT_FAIL(err, first, "failed to apply %zu of %zu objects%s", failed, manifest->count,
+                       apply->prune != NULL ? "; nothing was pruned" : "");
     }
     return TT_OK;
 }
@@ -416,11 +416,11 @@ static int prune(struct apply *apply, struct tt_err *err)
 static int parse_wait(struct apply *apply, struct tt_err *err)
 {
     if (apply->timeout_text != NULL && !apply->wants_wait) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--timeout goes with --wait");
+        return TT_FAIL(err, TT_EBADREQUEST, "--timeout requires --wait");
     }
     if (apply->wants_wait && apply->dry != DRY_NONE) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--wait: a dry run makes nothing that could become ready");
+                       "--wait cannot be used with --dry-run");
     }
     apply->progress.began_ms = tt_clock_ms(tt_clock_real());
     return ctl_deadline_parse(apply->timeout_text, TIMEOUT_S_DEFAULT, &apply->progress.deadline_ms,
@@ -450,7 +450,7 @@ static int parse_choices(struct apply *apply, struct tt_err *err)
     const char *dry = apply->dry_text != NULL ? apply->dry_text : "none";
     const char *validate = apply->validate_text != NULL ? apply->validate_text : "strict";
     if (strcmp(dry, "none") != 0 && strcmp(dry, "client") != 0 && strcmp(dry, "server") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--dry-run=%s: give none, client or server", dry);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --dry-run value \"%s\": must be none, client or server", dry);
     }
     apply->dry = dry[0] == 'n' ? DRY_NONE : dry[0] == 'c' ? DRY_CLIENT : DRY_SERVER;
     if (strcmp(validate, "strict") == 0 || strcmp(validate, "true") == 0) {
@@ -460,7 +460,7 @@ static int parse_choices(struct apply *apply, struct tt_err *err)
     } else if (strcmp(validate, "ignore") == 0 || strcmp(validate, "false") == 0) {
         apply->validation = "Ignore";
     } else {
-        return TT_FAIL(err, TT_EBADREQUEST, "--validate=%s: give strict, warn or ignore", validate);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --validate value \"%s\": must be strict, warn or ignore", validate);
     }
     int r = parse_wait(apply, err);
     return r == TT_OK ? ctl_format_parse(apply->output_text, &apply->format, err) : r;
@@ -471,11 +471,11 @@ static int prepare_apply(const struct ctl_args *args, struct tt_err *err)
     struct apply *apply = args->state;
     if ((apply->files.count > 0) + args->word_count != 1) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "say what: -f FILE, -f DIRECTORY, -f -, or a plan that was saved");
+                       "must specify exactly one of -f PATH and a saved plan");
     }
 
     if (apply->wants_prune != (apply->labels != NULL)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--prune and -l SELECTOR go together");
+        return TT_FAIL(err, TT_EBADREQUEST, "--prune and -l SELECTOR must be used together");
     }
     return parse_choices(apply, err);
 }
@@ -538,7 +538,7 @@ static int run_apply(const struct ctl_args *args, struct tt_err *err)
     if (list == NULL || !yyjson_mut_obj_add_str(apply->results, list, "apiVersion", "v1") ||
         !yyjson_mut_obj_add_str(apply->results, list, "kind", "List") ||
         !yyjson_mut_obj_add_val(apply->results, list, "items", apply->items)) {
-        r = TT_FAIL(err, TT_ENOMEM, "no memory");
+        r = TT_FAIL(err, TT_ENOMEM, "out of memory");
     }
     if (r == TT_OK) {
         r = run(apply, err);

@@ -110,7 +110,7 @@ static void report(const struct removal *removal, const struct doomed *doomed)
         return;
     }
     ctl_print("%s deleted%s%s%s\n", label.ptr, doomed->resource->namespaced ? " from " : "",
-              doomed->resource->namespaced ? doomed->ns : "", removal->dry ? " (dry run)" : "");
+              doomed->resource->namespaced ? doomed->ns : "", removal->dry ? " (server dry run)" : "");
 }
 
 static int remove_one(struct removal *removal, struct doomed *doomed, struct tt_err *err)
@@ -154,8 +154,7 @@ static int wait_gone(struct removal *removal, struct doomed *doomed, uint64_t de
         TT_AUTO_BUF struct tt_buf label;
         label_of(doomed, &label);
         return TT_WRAP(err, r,
-                       "%s is still there (finalizers? tuttictl get %s -o yaml; --wait=false "
-                       "returns at once)",
+                       "%s still exists (check its finalizers with \"tuttictl get %s -o yaml\", or use --wait=false)",
                        label.ptr, label.ptr);
     }
     return r;
@@ -229,7 +228,7 @@ static int list_doomed(struct removal *removal, const struct ctl_target *target,
         .path = tt_buf_view(&path), .page = add_page, .ctx = removal};
     int r = ctl_list_pages(removal->session, &listing, err);
     return r != TT_OK && removal->total > removal->count
-               ? TT_WRAP(err, r, "list what else to delete")
+               ? TT_WRAP(err, r, "list the remaining objects")
                : r;
 }
 
@@ -268,7 +267,7 @@ static int from_words(struct removal *removal, const struct ctl_args *args, stru
         } else if (selects) {
             r = list_doomed(removal, target, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST, "name them, or give -l SELECTOR or --all");
+            r = TT_FAIL(err, TT_EBADREQUEST, "no name was specified: specify names, -l SELECTOR or --all");
         }
     }
     return r;
@@ -287,19 +286,19 @@ static int prepare_delete(const struct ctl_args *args, struct tt_err *err)
         }
     }
     if (removal->policy == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--cascade=%s: give background, foreground or orphan",
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --cascade value \"%s\": must be background, foreground or orphan",
                        removal->cascade);
     }
     if (removal->dry_text != NULL && strcmp(removal->dry_text, "server") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--dry-run=%s: give server", removal->dry_text);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --dry-run value \"%s\": must be server", removal->dry_text);
     }
     removal->by_name = removal->output_text != NULL;
     if (removal->by_name && strcmp(removal->output_text, "name") != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "-o \"%s\": give name", removal->output_text);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be name", removal->output_text);
     }
     removal->dry = removal->dry_text != NULL;
     if ((removal->files.count > 0) == (args->word_count > 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give either -f PATH or TYPE NAME");
+        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of -f PATH and TYPE NAME");
     }
     return TT_OK;
 }
@@ -323,7 +322,7 @@ static int run_delete(const struct ctl_args *args, struct tt_err *err)
         (void)fprintf(stderr, "%s\n", tt_err_cause(&removal->failure));
     }
     if (r == TT_OK && removal->total == 0) {
-        (void)fprintf(stderr, "nothing to delete\n");
+        (void)fprintf(stderr, "No resources found\n");
     }
     forget_doomed(removal);
     ctl_resources_free(removal->resources);

@@ -127,7 +127,7 @@ static int get_named(struct get *get, const struct ctl_target *target, struct tt
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     if (get->selection.all_namespaces && target->resource->namespaced) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a name needs a namespace: drop --all-namespaces");
+        return TT_FAIL(err, TT_EBADREQUEST, "a resource cannot be retrieved by name across all namespaces");
     }
     ctl_resource_path(target->resource,
                       ctl_target_namespace(get->session, &get->selection, target->resource),
@@ -360,10 +360,10 @@ static void say_nothing_found(const struct get *get)
     const struct ctl_resource *resource = get->targets.items[0].resource;
     struct tt_str ns = ctl_target_namespace(get->session, &get->selection, resource);
     if (ns.len > 0) {
-        (void)fprintf(stderr, "nothing found in namespace %.*s (-A looks in all)\n",
+        (void)fprintf(stderr, "No resources found in %.*s namespace.\n",
                       TT_STR_ARG(ns));
     } else {
-        (void)fprintf(stderr, "nothing found\n");
+        (void)fprintf(stderr, "No resources found\n");
     }
 }
 
@@ -412,10 +412,10 @@ static int resolve_and_show(struct get *get, const struct ctl_args *args, struct
         r = ctl_targets_parse(get->resources, args->words, args->word_count, &get->targets, err);
     }
     if (r == TT_OK && get->sites != NULL && get->watch && !is_table_format(get)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--sites with --watch shows tables: -o wide at most");
+        r = TT_FAIL(err, TT_EBADREQUEST, "--sites with --watch supports only table output (the default, or -o wide)");
     }
     if (r == TT_OK && get->watch && get->targets.count > 1) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--watch follows one type or one object");
+        r = TT_FAIL(err, TT_EBADREQUEST, "--watch requires a single resource type or object");
     }
     return r == TT_OK ? show(get, err) : r;
 }
@@ -432,7 +432,7 @@ static int run_get(const struct ctl_args *args, struct tt_err *err)
     bool ok = yyjson_mut_obj_add_str(get->objects, list, "apiVersion", "v1") &&
               yyjson_mut_obj_add_val(get->objects, list, "items", get->items) &&
               yyjson_mut_obj_add_str(get->objects, list, "kind", "List");
-    int r = ok ? resolve_and_show(get, args, err) : TT_FAIL(err, TT_ENOMEM, "no memory");
+    int r = ok ? resolve_and_show(get, args, err) : TT_FAIL(err, TT_ENOMEM, "out of memory");
     yyjson_mut_doc_free(get->objects);
     tt_buf_fini(&get->version);
     ctl_printer_free(get->printer);

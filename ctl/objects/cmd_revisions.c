@@ -196,9 +196,9 @@ static int choose(const struct revisions *revisions, const struct history *histo
         }
     }
     if (revisions->wanted == 0) {
-        return TT_FAIL(err, TT_ENOTFOUND, "%s has no revision before this one", label);
+        return TT_FAIL(err, TT_ENOTFOUND, "%s has no previous revision", label);
     }
-    return TT_FAIL(err, TT_ENOTFOUND, "%s has no revision %llu (next: tuttictl rollout history %s)",
+    return TT_FAIL(err, TT_ENOTFOUND, "%s has no revision %llu; run \"tuttictl rollout history %s\"",
                    label, (unsigned long long)revisions->wanted, label);
 }
 
@@ -302,7 +302,7 @@ static int go_back(const struct revisions *revisions, const struct ctl_target *t
         return TT_FAIL(err, TT_ETOOLARGE, "%s is too large", label);
     }
     if (same) {
-        ctl_print("%s unchanged: it is at revision %lld\n", label, (long long)revision->number);
+        ctl_print("%s skipped rollback (current template already matches revision %lld)\n", label, (long long)revision->number);
         return TT_OK;
     }
     r = ctl_workload_patch(revisions->workload, tt_buf_view(&path), "application/json-patch+json",

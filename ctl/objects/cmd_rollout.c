@@ -35,7 +35,7 @@ static int explain(const struct scaling *scaling, const struct ctl_target *targe
         return code;
     }
     tt_err_init(err);
-    return TT_FAIL(err, TT_EBADREQUEST, "%s cannot be scaled: its type has no replicas",
+    return TT_FAIL(err, TT_EBADREQUEST, "%s cannot be scaled: its type has no scale subresource",
                    scaling->workload->label.ptr);
 }
 
@@ -51,7 +51,7 @@ static int check_current(const struct scaling *scaling, struct tt_str path,
     yyjson_val *scale = yyjson_doc_get_root(answer.doc);
     int64_t replicas = tt_json_get_i64(scale, "spec.replicas", 0);
     if (replicas < 0 || (uint64_t)replicas != scaling->current) {
-        return TT_FAIL(err, TT_ECONFLICT, "%s has %lld replicas, not %llu",
+        return TT_FAIL(err, TT_ECONFLICT, "%s has %lld replicas, expected %llu",
                        scaling->workload->label.ptr, (long long)replicas,
                        (unsigned long long)scaling->current);
     }
@@ -95,7 +95,7 @@ static int prepare_scale(const struct ctl_args *args, struct tt_err *err)
 {
     const struct scaling *scaling = args->state;
     if (scaling->replicas == UINT64_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--replicas COUNT is needed");
+        return TT_FAIL(err, TT_EBADREQUEST, "--replicas COUNT is required");
     }
     return TT_OK;
 }
@@ -152,7 +152,7 @@ static bool check_rollout(void *ctx, yyjson_val *object)
     const struct ctl_resource *type = rollout->target->resource;
     if (tt_object_is_ready(type->group, type->kind, object, step)) {
         rollout->is_failed = false;
-        tell(rollout, "rolled out");
+        tell(rollout, "successfully rolled out");
         return true;
     }
     tell(rollout, step);
@@ -176,12 +176,12 @@ static int follow_one(void *ctx, const struct ctl_target *target, struct tt_err 
     r = ctl_follow(rollout->workload->session, target, &follow, err);
     if (r == TT_ETIMEOUT || (r == TT_OK && rollout->is_failed)) {
         tt_err_init(err);
-        return TT_FAIL(err, TT_ETIMEOUT, "%s: %s, %s (next: tuttictl describe %s)", label,
-                       r == TT_OK ? "its progress deadline has passed" : "timed out", rollout->step,
+        return TT_FAIL(err, TT_ETIMEOUT, "%s: %s, %s; run \"tuttictl describe %s\"", label,
+                       r == TT_OK ? "exceeded its progress deadline" : "timed out", rollout->step,
                        label);
     }
     if (r == TT_OK && rollout->is_gone) {
-        return TT_FAIL(err, TT_ENOTFOUND, "%s is not there", label);
+        return TT_FAIL(err, TT_ENOTFOUND, "%s not found", label);
     }
     return r;
 }

@@ -75,7 +75,7 @@ static bool check(void *ctx, yyjson_val *object)
     waiting->was_there = waiting->was_there || object != NULL;
     waiting->is_absent = object == NULL;
     if (object == NULL) {
-        see(waiting, TT_STR("not there"));
+        see(waiting, TT_STR("not found"));
         /* A missing object ends the wait, because it can no longer meet the condition. */
         return waiting->goal != GOAL_CREATE;
     }
@@ -89,7 +89,7 @@ static bool check(void *ctx, yyjson_val *object)
         return check_path(waiting, object);
     case GOAL_DELETE:
     default:
-        see(waiting, TT_STR("still there"));
+        see(waiting, TT_STR("still exists"));
         return false;
     }
 }
@@ -99,7 +99,7 @@ static bool check(void *ctx, yyjson_val *object)
 static int give_up(const struct waiting *waiting, const char *label, struct tt_err *err)
 {
     tt_err_init(err);
-    return TT_FAIL(err, TT_ETIMEOUT, "%s: timed out, %s is %s (next: tuttictl describe %s)", label,
+    return TT_FAIL(err, TT_ETIMEOUT, "%s: timed out waiting for %s (current state: %s); run \"tuttictl describe %s\"", label,
                    waiting->goal_text, waiting->seen, label);
 }
 
@@ -128,7 +128,7 @@ static int follow_sliced(struct waiting *waiting, const struct ctl_target *targe
         if (now_ms >= waiting->deadline_ms) {
             return give_up(waiting, label, err);
         }
-        (void)fprintf(stderr, "%s: %s is %s (%llu s)\n", label, waiting->goal_text, waiting->seen,
+        (void)fprintf(stderr, "%s: waiting for %s (current state: %s, %llu s elapsed)\n", label, waiting->goal_text, waiting->seen,
                       (unsigned long long)((now_ms - began_ms) / 1000));
     }
 }
@@ -147,7 +147,7 @@ static int wait_for(struct waiting *waiting, const struct ctl_target *target, st
     }
     if (waiting->is_absent && waiting->goal != GOAL_DELETE) {
         return TT_FAIL(err, TT_ENOTFOUND, "%s %s", label.ptr,
-                       waiting->was_there ? "was deleted" : "is not there");
+                       waiting->was_there ? "was deleted" : "not found");
     }
     ctl_print("%s %s\n", label.ptr,
               waiting->goal == GOAL_DELETE   ? "deleted"
@@ -168,7 +168,7 @@ static int wait_for_listed(struct waiting *waiting, const struct ctl_target *tar
     yyjson_val *items =
         r == TT_OK ? yyjson_obj_get(yyjson_doc_get_root(answer.doc), "items") : NULL;
     if (r == TT_OK && yyjson_arr_size(items) == 0 && waiting->goal != GOAL_DELETE) {
-        return TT_FAIL(err, TT_ENOTFOUND, "nothing matches");
+        return TT_FAIL(err, TT_ENOTFOUND, "no matching resources found");
     }
     yyjson_arr_iter iter = yyjson_arr_iter_with(items);
     yyjson_val *item;
@@ -194,8 +194,7 @@ static int parse_goal(struct waiting *waiting, struct tt_err *err)
     bool is_path = tt_str_eq_c(word, "jsonpath");
     if (!has_more || rest.len == 0 || (!is_path && !tt_str_eq_c(word, "condition"))) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--for=%s: give condition=TYPE[=STATUS], jsonpath={.path}[=VALUE], delete "
-                       "or create",
+                       "invalid --for value \"%s\": must be condition=TYPE[=STATUS], jsonpath={.path}[=VALUE], delete or create",
                        waiting->goal_text);
     }
     waiting->goal = is_path ? GOAL_JSONPATH : GOAL_CONDITION;
@@ -221,7 +220,7 @@ static int parse_timeout(struct waiting *waiting, struct tt_err *err)
     } else if (text.len > 0 && tt_duration_parse(text, &ns) && ns >= 0) {
         ms = (uint64_t)ns / NS_PER_MS;
     } else if (text.len > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--timeout=%s: give 30s, 5m or 1h",
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --timeout \"%s\": must be a duration such as 30s, 5m or 1h",
                        waiting->timeout_text);
     }
     waiting->deadline_ms = tt_clock_ms(tt_clock_real()) + ms;
@@ -232,7 +231,7 @@ static int prepare_wait(const struct ctl_args *args, struct tt_err *err)
 {
     struct waiting *waiting = args->state;
     if (waiting->goal_text == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--for is needed: what to wait for");
+        return TT_FAIL(err, TT_EBADREQUEST, "--for is required");
     }
     int r = parse_goal(waiting, err);
     return r == TT_OK ? parse_timeout(waiting, err) : r;
@@ -253,7 +252,7 @@ static int wait_for_all(struct waiting *waiting, const struct ctl_args *args, st
         } else if (selects) {
             r = wait_for_listed(waiting, target, err);
         } else {
-            r = TT_FAIL(err, TT_EBADREQUEST, "name them, or give -l SELECTOR or --all");
+            r = TT_FAIL(err, TT_EBADREQUEST, "no name was specified: specify names, -l SELECTOR or --all");
         }
     }
     return r;

@@ -87,7 +87,7 @@ static void print_question(const struct why *why, bool allowed)
     if (why->ns.len > 0) {
         ctl_print(" in namespace %.*s\n", TT_STR_ARG(why->ns));
     } else {
-        ctl_print(" in the whole cluster\n");
+        ctl_print(" at the cluster scope\n");
     }
 }
 
@@ -124,7 +124,8 @@ static void print_remedy(const struct why *why)
     if (why->ns.len > 0) {
         ctl_print(" -n %.*s", TT_STR_ARG(why->ns));
     }
-    ctl_print("\nor bind a role that has it already: kubectl get clusterroles\n");
+    ctl_print("\n"
+"or bind an existing role that has the permission: kubectl get clusterroles\n");
 }
 
 static int ask(struct why *why, struct ctl_session *session, struct tt_err *err)
@@ -162,7 +163,7 @@ static int read_path(struct reading *reading, struct tt_str path, yyjson_val **r
                      struct tt_err *err)
 {
     if (reading->count == ANSWERS_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the chain is longer than %d requests", ANSWERS_MAX);
+        return TT_FAIL(err, TT_ETOOLARGE, "the chain needs more than %d requests", ANSWERS_MAX);
     }
     struct ctl_answer *answer = &reading->answers[reading->count++];
     int r = ctl_get(reading->session, path, answer, err);
@@ -221,7 +222,7 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
                                                                     : TT_STR(""),
                                          .name = targets.items[i].name};
         r = id.name.len > 0 ? ctl_chain_write(&reader, &id, &text, err)
-                            : TT_FAIL(err, TT_EBADREQUEST, "say which %.*s: why %.*s NAME",
+                            : TT_FAIL(err, TT_EBADREQUEST, "the name of a %.*s is required: tuttictl why %.*s NAME",
                                       TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
     }
     ctl_print_buf(&text);
@@ -264,14 +265,14 @@ static int run_why(const struct ctl_args *args, struct tt_err *err)
     why->name = TT_STR("");
     why->ns = TT_STR("");
     if (!why->can && (why->groups.count > 0 || why->subresource != NULL || why->everywhere)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--group, --subresource and -A go with --can only");
+        return TT_FAIL(err, TT_EBADREQUEST, "--group, --subresource and -A require --can");
     }
     if (!why->can) {
         return explain(args, err);
     }
     if (args->word_count != 3) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "ask as in: why --can alice delete deployments -n shop");
+                       "--can requires USER VERB KIND, as in \"why --can alice delete deployments -n shop\"");
     }
     why->user = args->words[0];
     why->verb = args->words[1];

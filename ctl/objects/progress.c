@@ -146,13 +146,13 @@ int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_ta
         r = TT_FAIL(err, TT_ENOTFOUND, "%s was deleted", label.ptr);
     } else if (r == TT_OK && following.is_back) {
         struct tt_str why = tt_json_get_str(yyjson_doc_get_root(following.told), "status.failure");
-        r = TT_FAIL(err, TT_EINVALID, "%s has failed and is as it was before: %.*s", label.ptr,
+        r = TT_FAIL(err, TT_EINVALID, "%s failed and was rolled back: %.*s", label.ptr,
                     TT_STR_ARG(why));
     } else if (r == TT_OK) {
         print_line(&following, 0, following.label, TT_STR("ready"), TT_STR(""));
     } else if (r == TT_ETIMEOUT) {
         tt_err_init(err);
-        r = TT_FAIL(err, TT_ETIMEOUT, "%s: timed out, %s (next: tuttictl why %s)", label.ptr,
+        r = TT_FAIL(err, TT_ETIMEOUT, "%s: timed out, %s; run \"tuttictl why %s\"", label.ptr,
                     following.missing, label.ptr);
     }
     yyjson_doc_free(following.told);

@@ -47,7 +47,7 @@ int ctl_prune_new(const char *labels, struct ctl_prune **ret, struct tt_err *err
     prune->namespaces = tt_map_new(CTL_MANIFEST_OBJECTS_MAX, NULL);
     int r = tt_label_selector_parse(prune->arena, tt_str_c(labels), &prune->selector, err);
     if (r == TT_OK && tt_label_selector_empty(prune->selector)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--prune needs labels that select something: -l app=web");
+        r = TT_FAIL(err, TT_EBADREQUEST, "--prune requires a non-empty selector, such as -l app=web");
     }
     if (r != TT_OK) {
         ctl_prune_free(prune);
@@ -76,8 +76,7 @@ int ctl_prune_check(const struct ctl_prune *prune, const struct ctl_manifest *ma
         if (!tt_label_selector_match(prune->selector,
                                      tt_json_mut_get(object->root, "metadata.labels"))) {
             return TT_FAIL(err, TT_EBADREQUEST,
-                           "%s:%u: its labels do not match -l %s: a later --prune would not find "
-                           "it (add the labels, or apply it by itself)",
+                           "%s:%u: the labels do not match -l %s, so a later --prune would not find the object (add the labels, or apply it separately)",
                            object->source, object->line, prune->labels);
         }
     }

@@ -41,7 +41,7 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
     enum ctl_format format = CTL_FORMAT_TABLE;
     bool is_role = strcmp(args->words[0], "server") == 0 || strcmp(args->words[0], "agent") == 0;
     if (!is_role) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give a role: pki token server|agent");
+        return TT_FAIL(err, TT_EBADREQUEST, "the role must be server or agent");
     }
     int r = ctl_format_parse(options->output, &format, err);
     TT_AUTO_BUF struct tt_buf body;
@@ -71,7 +71,7 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
         return TT_OK;
     }
     ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
-    (void)fprintf(stderr, "counts once, until %.*s\n",
+    (void)fprintf(stderr, "single-use token, expires at %.*s\n",
                   TT_STR_ARG(tt_json_get_str(root, "expires")));
     return TT_OK;
 }
@@ -143,7 +143,7 @@ static int renew(struct renewal *renewal, struct tt_err *err)
     if (r == TT_OK) {
         char until[TT_TIME_TEXT_SIZE];
         (void)tt_time_format(info.not_after_ms, until);
-        ctl_print("%s: %s until %s\n", renewal->cert, info.identity.uri, until);
+        ctl_print("%s: renewed for %s, expires at %s\n", renewal->cert, info.identity.uri, until);
     }
     return r;
 }
@@ -154,7 +154,7 @@ static int run_renew(const struct ctl_args *args, struct tt_err *err)
     renewal->session = args->session;
     if (renewal->cert == NULL || renewal->key == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--cert and --key are needed: the pair of the kubeconfig");
+                       "--cert and --key are required: specify the files that the kubeconfig uses");
     }
     int r = renew(renewal, err);
     tt_buf_fini(&renewal->csr_pem);
@@ -205,10 +205,9 @@ static void print_next(struct ctl_session *session)
 {
 
     struct ctl_moment moment;
-    ctl_print("next: to let it in again, tuttictl pki token (servers, agents) or pki issue "
-              "(users)");
+    ctl_print("next: to restore access, run \"tuttictl pki token\" (servers, agents) or \"pki issue\" (users)");
     if (ctl_moment_get(session, &moment, NULL) == TT_OK) {
-        ctl_print("; on a machine that does not reach the cluster, pki issue --as-of %s/%llu",
+        ctl_print("; on a host that cannot reach the cluster, use pki issue --as-of %s/%llu",
                   moment.store_id, (unsigned long long)moment.revision);
     }
     ctl_print("\n");
@@ -217,16 +216,15 @@ static void print_next(struct ctl_session *session)
 static void print_revoked(struct ctl_session *session, const struct target *target)
 {
     if (strcmp(target->field, "identity") == 0) {
-        ctl_print("every certificate of %s issued until now is revoked: it opens nothing any more, "
-                  "and its connections are cut\n",
+        ctl_print("revoked all certificates issued to %s so far; their connections are being closed\n",
                   target->value);
         print_next(session);
         return;
     }
-    ctl_print("%s is revoked: it opens nothing any more, and its connections are cut\n",
+    ctl_print("revoked certificate %s; its connections are being closed\n",
               target->value);
     if (target->uri[0] != '\0') {
-        ctl_print("other certificates of %s still count; all of them: tuttictl pki revoke %s\n",
+        ctl_print("other certificates of %s are still valid; to revoke them all, run \"tuttictl pki revoke %s\"\n",
                   target->uri, target->uri);
     }
 }

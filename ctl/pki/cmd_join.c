@@ -114,7 +114,7 @@ static int write_cluster_key(const struct joining *joining, const char *name, st
     int r = tt_file_read(path, TT_PKI_PEM_SIZE_MAX, &old, err);
     if (r == TT_OK && !tt_str_eq(tt_str_trim(tt_buf_view(&old)), tt_str_trim(text))) {
         r = TT_FAIL(err, TT_EEXISTS,
-                    "%s is another key than the cluster's: move it away and join with a new token",
+                    "%s differs from the cluster's key: move it away and join with a new token",
                     path);
     }
     tt_pki_buf_wipe(&old);
@@ -130,7 +130,7 @@ static int keep(const struct joining *joining, struct tt_str answer, struct tt_e
     struct tt_str certificate = tt_json_get_str(root, "certificate");
     struct tt_str ca = tt_json_get_str(root, "ca");
     if (r == TT_OK && (certificate.len == 0 || ca.len == 0)) {
-        r = TT_FAIL(err, TT_EPROTO, "the answer holds no certificate");
+        r = TT_FAIL(err, TT_EPROTO, "the response contains no certificate");
     }
     if (r == TT_OK) {
         r = tt_dir_make(joining->out, 0700, err);
@@ -158,11 +158,11 @@ static int join(struct joining *joining, struct tt_err *err)
     struct tt_api_result result = {.status = 0};
     int r = read_token(joining, err);
     if (r == TT_OK && joining->is_site != (joining->token.role == TT_IDENTITY_SITE)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "the token is for a %s: use tuttictl %s join",
+        r = TT_FAIL(err, TT_EBADREQUEST, "the token has the role %s: use \"tuttictl %s join\"",
                     tt_role_name(joining->token.role), joining->is_site ? "pki" : "site");
     }
     if (r == TT_OK && (strcmp(joining->name, "ca") == 0 || strcmp(joining->name, "seal") == 0)) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--name: \"%s\" is what a file of the cluster is called",
+        r = TT_FAIL(err, TT_EBADREQUEST, "--name: \"%s\" is reserved for a file of the cluster",
                     joining->name);
     }
     if (r == TT_OK) {
@@ -185,7 +185,7 @@ static int join(struct joining *joining, struct tt_err *err)
     }
     tt_pki_buf_wipe(&result.body); /* may contain keys */
     if (r == TT_OK) {
-        ctl_print("%s/%s.crt, %s.key and ca.crt: %s %s of the cluster\n", joining->out,
+        ctl_print("wrote %s/%s.crt, %s.key and ca.crt for %s %s\n", joining->out,
                   joining->name, joining->name, tt_role_name(joining->token.role), joining->name);
     }
     return r;
@@ -194,7 +194,7 @@ static int join(struct joining *joining, struct tt_err *err)
 static int run_joining(struct joining *joining, struct tt_err *err)
 {
     if (joining->server == NULL || joining->name == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--server and --name are needed");
+        return TT_FAIL(err, TT_EBADREQUEST, "--server and --name are required");
     }
     int r = join(joining, err);
     tt_join_token_wipe(&joining->token);

@@ -110,7 +110,7 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
                   "    namespace: \"%s\"\ncurrent-context: \"%s\"\n",
                   cluster, cluster, user, config->namespace, cluster);
     if (r == TT_OK && !tt_buf_ok(buf)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the kubeconfig");
+        return TT_FAIL(err, TT_ETOOLARGE, "the kubeconfig is too large");
     }
     return r;
 }
@@ -129,7 +129,7 @@ static int normalise_servers(struct kubeconfig *config, struct tt_arena *arena, 
             char *url = tt_arena_printf(arena, "%s%.*s", scheme, TT_STR_ARG(part));
             struct tt_endpoint endpoint;
             if (url == NULL || config->servers.count == TT_ENDPOINTS_MAX) {
-                return TT_FAIL(err, TT_EBADREQUEST, "--server: at most %d", TT_ENDPOINTS_MAX);
+                return TT_FAIL(err, TT_EBADREQUEST, "--server: at most %d servers are allowed", TT_ENDPOINTS_MAX);
             }
             int r = tt_endpoint_parse(tt_str_c(url), &endpoint, err);
             if (r != TT_OK) {
@@ -144,7 +144,7 @@ static int normalise_servers(struct kubeconfig *config, struct tt_arena *arena, 
 static int name_servers(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
 {
     const struct tt_kubeconfig *present = config->present;
-    _Static_assert((int)TT_ENDPOINTS_MAX <= (int)TT_OPTION_VALUES_MAX, "all have room");
+    _Static_assert((int)TT_ENDPOINTS_MAX <= (int)TT_OPTION_VALUES_MAX, "every endpoint must fit");
     for (uint32_t i = 0; i < present->endpoint_count; i++) {
         const struct tt_endpoint *server = &present->endpoint[i];
         bool is_v6 = strchr(server->host, ':') != NULL;
@@ -152,7 +152,7 @@ static int name_servers(struct kubeconfig *config, struct tt_arena *arena, struc
             arena, "https://%s%s%s:%u/apis/site.tutti.dev/v1/sites/%s/proxy", is_v6 ? "[" : "",
             server->host, is_v6 ? "]" : "", server->port, config->site);
         if (url == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "the names of the servers");
+            return TT_FAIL(err, TT_ETOOLARGE, "the server URLs are too long");
         }
         config->servers.items[config->servers.count++] = url;
     }
@@ -166,11 +166,10 @@ static int lead_to_site(struct kubeconfig *config, struct tt_arena *arena, struc
     if (config->servers.count > 0 || config->ca != NULL || config->cert != NULL ||
         config->key != NULL || config->embed) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--site takes servers and credentials from the kubeconfig in use: give only "
-                       "--kubeconfig, --context, --namespace and --output beside it");
+                       "--site uses the servers and credentials of the current kubeconfig: it can only be combined with --kubeconfig, --context, --namespace and --output");
     }
     if (strspn(config->site, "abcdefghijklmnopqrstuvwxyz0123456789-") != strlen(config->site)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--site: no site has such a name");
+        return TT_FAIL(err, TT_EBADREQUEST, "--site: invalid site name");
     }
     int r = tt_kubeconfig_load(config->from, config->context, &config->present, err);
     const struct tt_kubeconfig *present = config->present;
@@ -180,8 +179,7 @@ static int lead_to_site(struct kubeconfig *config, struct tt_arena *arena, struc
     if (present->path != NULL || present->ca_pem == NULL || present->cert_pem == NULL ||
         present->key_pem == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "the kubeconfig in use has to be one of the cluster that the site reports "
-                       "to, with a certificate and a key");
+                       "the current kubeconfig must point to the site's hub and contain a certificate and a key");
     }
     config->ca = present->ca_pem;
     config->cert = present->cert_pem;
@@ -197,10 +195,10 @@ static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
     if (config->site != NULL) {
         r = lead_to_site(config, arena, err);
     } else if (config->from != NULL || config->context != NULL) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--kubeconfig and --context go with --site");
+        r = TT_FAIL(err, TT_EBADREQUEST, "--kubeconfig and --context require --site");
     } else if (config->servers.count == 0 || config->ca == NULL || config->cert == NULL ||
                config->key == NULL) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "--server, --ca, --cert and --key are needed");
+        r = TT_FAIL(err, TT_EBADREQUEST, "--server, --ca, --cert and --key are required");
     } else {
         r = normalise_servers(config, arena, err);
     }

@@ -54,8 +54,7 @@ static int make_authority(const struct paths *paths, const char *cluster, uint64
 {
     if (tt_path_exists(paths->ca_cert) || tt_path_exists(paths->ca_key)) {
         return TT_FAIL(err, TT_EEXISTS,
-                       "%s is there already: a new authority would cut off every certificate it "
-                       "gave; remove it by hand if that is meant",
+                       "%s already exists: a new CA would invalidate every certificate that it issued; to replace it, delete it manually",
                        paths->ca_cert);
     }
     TT_AUTO(tt_pki_ca) ca = NULL;
@@ -74,7 +73,7 @@ static int run_init(const struct ctl_args *args, struct tt_err *err)
     const struct init_options *options = args->state;
     struct paths paths = {.ca_cert = ""};
     if (options->days == 0 || options->days > CA_DAYS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--days: 1 to %d", CA_DAYS_MAX);
+        return TT_FAIL(err, TT_EBADREQUEST, "--days must be between 1 and %d", CA_DAYS_MAX);
     }
     int r = fill_paths(options->dir, &paths, err);
     if (r == TT_OK) {
@@ -90,8 +89,8 @@ static int run_init(const struct ctl_args *args, struct tt_err *err)
         r = tt_seal_salt_create(paths.seal_salt, err);
     }
     if (r == TT_OK) {
-        ctl_print("cluster %s: authority in %s (keep ca.key and seal.key safe)\n"
-                  "next: tuttictl pki issue --dir %s server NAME\n",
+        ctl_print("created the CA of cluster %s in %s (keep ca.key and seal.key safe)\n"
+"next: tuttictl pki issue --dir %s server NAME\n",
                   options->cluster, paths.ca_cert, options->dir);
     }
     return r;
@@ -136,9 +135,7 @@ static int find_moment(const struct issue *issue, const struct tt_pki_ca *ca,
     if (ctl_moment_ask(issue->kubeconfig, ca, ret, &cause) != TT_OK) {
         (void)tt_err_format(&cause, text, sizeof text);
         (void)fprintf(stderr,
-                      "note: the cluster could not be asked (%s). If %s/%s was ever revoked, this "
-                      "certificate does not count: issue it again when the cluster answers, or "
-                      "with --as-of\n",
+                      "Warning: cannot query the cluster (%s). If %s/%s was ever revoked, this certificate is not valid: issue it again when the cluster is reachable, or use --as-of\n",
                       text, tt_role_name(issue->role), issue->name);
     }
     return TT_OK;
@@ -161,7 +158,7 @@ static int issue(const struct issue *issue, struct tt_err *err)
         r = tt_pki_ca_load(paths.ca_cert, paths.ca_key, &ca, err);
     }
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "no usable authority in %s (tuttictl pki init makes one)",
+        return TT_WRAP(err, r, "cannot load a CA from %s (create one with \"tuttictl pki init\")",
                        issue->dir);
     }
     struct ctl_moment moment;
@@ -199,14 +196,14 @@ static int run_issue(const struct ctl_args *args, struct tt_err *err)
     struct issue *what = args->state;
     if (!parse_role(args->words[0], &what->role)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "give a role and a name: pki issue server|agent|user NAME");
+                       "the role must be server, agent or user");
     }
     what->name = args->words[1];
     if (what->hours == UINT64_MAX) {
         what->hours = what->role == TT_IDENTITY_USER ? USER_DAYS_DEFAULT * 24 : 24;
     }
     if (what->hours == 0 || what->hours > HOURS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--hours: 1 to %d", HOURS_MAX);
+        return TT_FAIL(err, TT_EBADREQUEST, "--hours must be between 1 and %d", HOURS_MAX);
     }
     if (what->hosts == NULL && what->role != TT_IDENTITY_USER) {
         what->hosts = "localhost,127.0.0.1";

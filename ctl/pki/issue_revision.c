@@ -40,7 +40,7 @@ int ctl_moment_get(struct ctl_session *session, struct ctl_moment *ret, struct t
     int64_t wall_ms = tt_json_get_i64(root, "timeMs", 0);
     if (store_id.len == 0 || store_id.len >= sizeof ret->store_id || revision <= 0 ||
         wall_ms <= 0) {
-        return TT_FAIL(err, TT_EPROTO, "the server does not say as of when it answers");
+        return TT_FAIL(err, TT_EPROTO, "the server's response lacks the store ID, revision or time");
     }
     *ret = (struct ctl_moment){.revision = (uint64_t)revision, .wall_ms = (uint64_t)wall_ms};
     memcpy(ret->store_id, store_id.ptr, store_id.len);
@@ -68,7 +68,7 @@ int ctl_moment_parse(struct tt_str text, struct ctl_moment *ret, struct tt_err *
     uint64_t revision = 0;
     if (!tt_str_cut(&text, '/', &store_id) || store_id.len == 0 ||
         store_id.len >= sizeof ret->store_id || !tt_str_to_u64(text, &revision) || revision == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--as-of: give what `tuttictl pki revoke` printed");
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid --as-of: use the value that \"tuttictl pki revoke\" printed");
     }
     *ret = (struct ctl_moment){.revision = revision, .wall_ms = tt_clock_wall_ms(tt_clock_real())};
     memcpy(ret->store_id, store_id.ptr, store_id.len);

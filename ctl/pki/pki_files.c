@@ -29,8 +29,7 @@ int ctl_pki_may_write(const char *dir, enum tt_role role, const char *name, stru
     }
     return TT_FAIL(
         err, TT_EEXISTS,
-        "%s is there already and not the certificate of %s/%s: it would be lost with its "
-        "key; write elsewhere with --out, or move it away",
+        "%s already exists and does not belong to %s/%s: overwriting it would lose a key; use another --out directory, or move it away",
         has_cert ? cert : key, tt_role_name(role), name);
 }
 
@@ -50,7 +49,7 @@ int ctl_pki_may_trust(const char *dir, const char *fingerprint, struct tt_err *e
     }
     if (r == TT_OK && strcmp(have, fingerprint) != 0) {
         r = TT_FAIL(err, TT_EEXISTS,
-                    "%s is an authority of its own, not the token's; write elsewhere with --out",
+                    "%s is a different CA than the token's; use another --out directory",
                     path);
     }
     return r;

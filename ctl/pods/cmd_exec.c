@@ -72,7 +72,7 @@ static int run_stream(const struct ctl_args *args, struct tt_err *err)
         tt_uri_encode(&query, tt_str_c(args->words[i]));
     }
     if (!tt_buf_ok(&query)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the command is longer than a request may be");
+        return TT_FAIL(err, TT_ETOOLARGE, "the command exceeds the request size limit");
     }
     options->wish.word = args->words[0];
     options->wish.query = tt_buf_view(&query);
@@ -93,9 +93,8 @@ static const char receiver_there[] = RECEIVER("tar -xmf - -C \"$new\"");
  * are removed, and so are setuid and setgid bits. */
 static const char receiver_here[] =
     RECEIVER("tar -xmof - --no-same-permissions -C \"$new\" &&\n"
-             "find \"$new\" ! -type d ! -type f -printf 'left out, as it is no file: %P\\n' "
-             "-delete >&2 &&\n"
-             "chmod -R u-s,g-s,o-t \"$new\"");
+"find \"$new\" ! -type d ! -type f -printf 'skipping non-regular file: %P\\n' -delete >&2 &&\n"
+"chmod -R u-s,g-s,o-t \"$new\"");
 static const char *const receivers[] = {receiver_here, receiver_there}; /* indexed by is_upload */
 enum { COPY_WORDS = 8 };
 
@@ -127,7 +126,7 @@ static int read_copy(const char *source, const char *target, struct copy *copy, 
 {
     copy->is_up = is_remote(target);
     if (is_remote(source) == copy->is_up) {
-        return TT_FAIL(err, TT_EBADREQUEST, "one of the two is here, the other POD:PATH");
+        return TT_FAIL(err, TT_EBADREQUEST, "one argument must be a local path, and the other POD:PATH");
     }
     struct tt_str path = tt_str_c(copy->is_up ? target : source);
     struct tt_str pod;
@@ -147,7 +146,7 @@ static int read_copy(const char *source, const char *target, struct copy *copy, 
     copy->name = tt_str_xdup(name);
     if (name.len == 0 || tt_str_eq_c(name, ".") || tt_str_eq_c(name, "..") || copy->to[0] == '\0' ||
         pod.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "name a file or directory, and where it goes");
+        return TT_FAIL(err, TT_EBADREQUEST, "the source must name a file or directory, and the destination must not be empty");
     }
     const char *const sends[COPY_WORDS] = {"tar", "-C", copy->from, "-cf", "-", "--", copy->name};
     const char *const takes[COPY_WORDS] = {"sh", "-c",     receivers[copy->is_up],
@@ -170,7 +169,7 @@ static int run_both(struct options *options, const struct copy *copy, struct tt_
     r = run_remote(options, err);
     int ended = ctl_companion_finish(&here, &own);
     if (r > 0) {
-        return TT_FAIL(err, TT_EIO, "the container's %s ended with %d",
+        return TT_FAIL(err, TT_EIO, "%s in the container exited with code %d",
                        copy->is_up ? copy->receiver[0] : copy->sender[0], r);
     }
     if (r == TT_OK && ended != TT_OK) {
@@ -288,7 +287,7 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
     r = r != TT_OK ? r : ctl_follow(session, &target, &follow, err);
     return r != TT_OK || debug->has_begun
                ? r
-               : TT_FAIL(err, TT_EUNAVAILABLE, "the container does not start: %s", debug->trouble);
+               : TT_FAIL(err, TT_EUNAVAILABLE, "the container failed to start: %s", debug->trouble);
 }
 
 /* Prints the log of a container that terminated before it could be attached. */
@@ -324,7 +323,7 @@ static int attach(struct options *options, struct tt_err *err)
         *err = cause;
         return r;
     }
-    (void)fprintf(stderr, "not attached (%s): this is what it wrote\n", tt_err_cause(&cause));
+    (void)fprintf(stderr, "Warning: cannot attach (%s); falling back to logs\n", tt_err_cause(&cause));
     return show_log(options, err);
 }
 
@@ -350,7 +349,7 @@ static int run_debug(const struct ctl_args *args, struct tt_err *err)
                              : TT_FAIL(err, TT_ETOOLARGE, "the command is too long");
     if (r != TT_OK || !options->has_input) {
         if (r == TT_OK) {
-            ctl_print("container %s runs in pod/%s\n", debug.name, args->words[0]);
+            ctl_print("container %s started in pod/%s\n", debug.name, args->words[0]);
         }
         return r;
     }
@@ -379,7 +378,7 @@ static int parse_port(const char *word, struct ctl_forward_port *ret_port, struc
     ok = ok && tt_str_to_u64(remote, &to) && to > 0 && to <= UINT16_MAX &&
          (local.len == 0 || (tt_str_to_u64(local, &from) && from <= UINT16_MAX));
     if (!ok) {
-        return TT_FAIL(err, TT_EBADREQUEST, "\"%s\": give LOCAL:REMOTE, REMOTE or :REMOTE", word);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid port \"%s\": must be LOCAL:REMOTE, REMOTE or :REMOTE", word);
     }
     *ret_port = (struct ctl_forward_port){(uint16_t)from, (uint16_t)to};
     return TT_OK;

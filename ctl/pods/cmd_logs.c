@@ -23,11 +23,11 @@ static int write_since(const struct logs *logs, struct tt_buf *query, struct tt_
 {
     int64_t since_ns = 0;
     if (logs->since != NULL && logs->since_time != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give --since or --since-time");
+        return TT_FAIL(err, TT_EBADREQUEST, "at most one of --since and --since-time may be specified");
     }
     if (logs->since != NULL) {
         if (!tt_duration_parse(tt_str_c(logs->since), &since_ns) || since_ns <= 0) {
-            return TT_FAIL(err, TT_EBADREQUEST, "--since=%s: give 30s, 5m or 2h", logs->since);
+            return TT_FAIL(err, TT_EBADREQUEST, "invalid --since \"%s\": must be a duration such as 30s, 5m or 2h", logs->since);
         }
         tt_buf_printf(query, "&sinceSeconds=%lld",
                       (long long)((since_ns + NS_PER_S - 1) / NS_PER_S));
@@ -66,10 +66,10 @@ static int prepare_logs(const struct ctl_args *args, struct tt_err *err)
     if (count > 1 || (wish->word != NULL) == (wish->labels != NULL)) {
         return TT_FAIL(
             err, TT_EBADREQUEST,
-            "say whose: logs POD, logs TYPE/NAME or logs -l SELECTOR (tuttictl get pods)");
+            "expected POD, TYPE/NAME or -l SELECTOR; run \"tuttictl get pods\" to list the pods");
     }
     if (wish->container != NULL && wish->all_containers) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give -c or --all-containers");
+        return TT_FAIL(err, TT_EBADREQUEST, "-c cannot be used with --all-containers");
     }
     return TT_OK;
 }
@@ -79,8 +79,7 @@ static int show(const struct logs *logs, struct ctl_session *session,
 {
     if (logs->follow && sources->count > logs->followed_max) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%zu logs to follow, but at most %llu at once: choose, or give "
-                       "--max-log-requests %zu",
+                       "cannot follow %zu log streams, the limit is %llu: select fewer, or use --max-log-requests %zu",
                        sources->count, (unsigned long long)logs->followed_max, sources->count);
     }
     const struct ctl_log_show show = {.kubeconfig = ctl_session_kubeconfig(session),

@@ -34,7 +34,7 @@ int ctl_companion_start(struct ctl_companion *companion, const char *const *word
     *companion = (struct ctl_companion){.name = words[0], .end = end};
     companion->saved = fcntl(end, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     if (companion->saved < 0 || pipe2(ends, O_CLOEXEC) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "make room for %s", words[0]);
+        return TT_FAIL_ERRNO(err, errno, "create a pipe for %s", words[0]);
     }
     int r = spawn(companion, words, ends);
     r = r == 0 && dup2(ends[end], end) < 0 ? errno : r;
@@ -56,5 +56,5 @@ int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err)
     } while (pid < 0 && errno == EINTR);
     return pid == companion->pid && WIFEXITED(status) && WEXITSTATUS(status) == 0
                ? TT_OK
-               : TT_FAIL(err, TT_EIO, "%s did not end well here", companion->name);
+               : TT_FAIL(err, TT_EIO, "the local %s command failed", companion->name);
 }

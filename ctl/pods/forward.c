@@ -241,7 +241,7 @@ static int listen_on(struct forwarding *forwarding, size_t index, struct tt_err 
     struct sockaddr_storage address;
     int size = sizeof address;
     if (!tt_address_parse(forward->address, port->local, &address)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--address %s is no numeric address", forward->address);
+        return TT_FAIL(err, TT_EBADREQUEST, "--address %s is not a numeric IP address", forward->address);
     }
     (void)uv_tcp_init(tt_loop_uv(forwarding->loop), &listener->tcp); /* cannot fail: no socket yet */
     listener->tcp.data = listener;
@@ -281,7 +281,7 @@ static void link_closed(struct ctl_link *link, const struct tt_err *err)
         if (err != NULL) {
             forwarding->err = *err;
         } else {
-            (void)TT_FAIL(&forwarding->err, TT_ECLOSED, "the connection to the pod has ended");
+            (void)TT_FAIL(&forwarding->err, TT_ECLOSED, "lost connection to pod");
         }
     }
     tt_loop_stop(forwarding->loop);

@@ -29,7 +29,7 @@ static int add_source(struct search *search, yyjson_val *pod, struct tt_str cont
     struct ctl_log_sources *sources = search->sources;
     struct tt_str name = tt_json_get_str(pod, "metadata.name");
     if (sources->count == CTL_LOG_SOURCES_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "more than %d containers: name a pod, or more labels",
+        return TT_FAIL(err, TT_EBADREQUEST, "more than %d containers match: name a pod, or narrow the selector",
                        CTL_LOG_SOURCES_MAX);
     }
     TT_AUTO_BUF struct tt_buf path;
@@ -66,11 +66,11 @@ static void say_choice(yyjson_val *containers, struct tt_str chosen)
 {
     yyjson_arr_iter iter = yyjson_arr_iter_with(containers);
     yyjson_val *container;
-    (void)fprintf(stderr, "container %.*s of:", TT_STR_ARG(chosen));
+    (void)fprintf(stderr, "Defaulted container \"%.*s\" out of:", TT_STR_ARG(chosen));
     while ((container = yyjson_arr_iter_next(&iter)) != NULL) {
         (void)fprintf(stderr, " %.*s", TT_STR_ARG(tt_json_get_str(container, "name")));
     }
-    (void)fprintf(stderr, " (-c NAME for others)\n");
+    (void)fprintf(stderr, " (use -c NAME to select another)\n");
 }
 
 static int add_pod(struct search *search, yyjson_val *pod, struct tt_err *err)
@@ -150,16 +150,15 @@ static int add_selected(struct search *search, struct tt_str selector, const cha
     size_t count = yyjson_arr_size(pods);
     if (count == 0) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "no pods with %.*s in namespace %.*s (next: tuttictl get pods "
-                       "--show-labels)",
+                       "no pods match %.*s in namespace %.*s; run \"tuttictl get pods --show-labels\"",
                        TT_STR_ARG(selector), TT_STR_ARG(ctl_session_namespace(search->session)));
     }
     if (owner != NULL && !search->wish->all_pods) {
         yyjson_val *pod = first_running(pods);
         if (count > 1) {
-            (void)fprintf(stderr, "pod/%.*s of the %zu of %s%s\n",
+            (void)fprintf(stderr, "Using pod/%.*s, one of %zu pods of %s%s\n",
                           TT_STR_ARG(tt_json_get_str(pod, "metadata.name")), count, owner,
-                          search->wish->subresource == NULL ? " (--all-pods shows all)" : "");
+                          search->wish->subresource == NULL ? " (use --all-pods for all)" : "");
         }
         return add_pod(search, pod, err);
     }
@@ -191,7 +190,7 @@ static int add_owned(struct search *search, const struct ctl_target *target, str
     }
     ctl_selector_write(&selector, tt_json_get(yyjson_doc_get_root(answer.doc), "spec.selector"));
     if (selector.len == 0 || !tt_buf_ok(&selector)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "%s selects no pods: name a pod, or give -l SELECTOR",
+        return TT_FAIL(err, TT_EBADREQUEST, "%s selects no pods: name a pod, or use -l SELECTOR",
                        label.ptr);
     }
     return add_selected(search, tt_buf_view(&selector), label.ptr, err);

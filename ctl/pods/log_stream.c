@@ -177,7 +177,7 @@ static int run(struct showing *showing, struct tt_err *err)
     tt_loop_free(showing->loop);
     if (showing->failed > 0 && showing->show->sources->count > 1) {
         tt_err_init(err);
-        return TT_FAIL(err, r, "%zu of %zu logs not shown", showing->failed,
+        return TT_FAIL(err, r, "failed to read %zu of %zu logs", showing->failed,
                        showing->show->sources->count);
     }
     return r;

@@ -231,7 +231,7 @@ static int result(const struct session *session, struct tt_err *err)
     int64_t code = 0;
     if (session->status.len == 0 ||
         tt_json_read(arena, tt_buf_view(&session->status), &doc, NULL) != TT_OK) {
-        return TT_FAIL(err, TT_ECLOSED, "the session was cut off");
+        return TT_FAIL(err, TT_ECLOSED, "the connection was closed before the session ended");
     }
     yyjson_val *status = yyjson_doc_get_root(doc);
     if (tt_str_eq_c(tt_json_get_str(status, "status"), "Success")) {
@@ -244,7 +244,7 @@ static int result(const struct session *session, struct tt_err *err)
     }
     /* Print the runtime's message separately: it is long, and the cause is at its end. */
     (void)fprintf(stderr, "%.*s\n", TT_STR_ARG(tt_json_get_str(status, "message")));
-    return TT_FAIL(err, TT_EBADREQUEST, "the session did not begin");
+    return TT_FAIL(err, TT_EBADREQUEST, "the session failed to start");
 }
 
 int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err)

@@ -8,7 +8,7 @@
 int ctl_terminal_raw(struct ctl_terminal *terminal, struct tt_err *err)
 {
     if (tcgetattr(STDIN_FILENO, &terminal->before) != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "-t: standard input is no terminal");
+        return TT_FAIL(err, TT_EBADREQUEST, "-t: standard input is not a terminal");
     }
     struct termios raw = terminal->before;
     cfmakeraw(&raw);

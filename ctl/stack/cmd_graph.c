@@ -27,7 +27,7 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
     const struct graph_options *options = args->state;
     CTL_AUTO_ANSWER struct ctl_answer answer = {0};
     if (args->word_count + (options->files.count > 0) != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "say which stack: tuttictl graph NAME, or -f FILE");
+        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STACK and -f FILE");
     }
     int r = ask(args->session, &options->files,
                 args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), &answer, err);

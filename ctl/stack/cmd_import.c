@@ -233,15 +233,12 @@ static int adopt_cloud(struct import *import, const struct ctl_tf_resource *reso
     if (provider_count != 1) {
         return leave_out(import, resource,
                          provider_count == 0
-                             ? "its kind is there, but no Provider lists its type: add it to "
-                               "spec.resources of one"
-                             : "several Providers have its type: call the right one as the "
-                               "configuration's alias, or write this resource by hand");
+                             ? "its kind exists, but no Provider lists its type: add the type to a Provider's spec.resources"
+                             : "several Providers list its type: name the right one after the provider alias, or write the resource manually");
     }
     if (has_deep_secrets(resource)) {
         return leave_out(import, resource,
-                         "a part of one of its blocks is secret: write it by hand, with "
-                         "spec.argumentSecrets");
+                         "a nested block has a sensitive value: write the resource manually, with spec.argumentSecrets");
     }
     int r = load_arguments_schema(import, kind, &schema, err);
     if (r) {
@@ -304,8 +301,7 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
     tt_buf_init(&path, PATH_SIZE_MAX);
     if (!kind || uid.len == 0) {
         return leave_out(import, resource,
-                         "it is no object that this cluster knows: write it by hand, with adopt: "
-                         "true if it is here");
+                         "not a kind that this cluster serves: write the resource manually, with adopt: true if it exists here");
     }
     ctl_resource_path(kind, tt_json_get_str(metadata, "namespace"),
                       tt_json_get_str(metadata, "name"), &path);
@@ -315,8 +311,7 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
         (r == TT_OK && !tt_str_eq(tt_json_get_str(root, "metadata.uid"), uid))) {
         tt_err_init(err);
         return leave_out(import, resource,
-                         "it lies in another Kubernetes cluster: what is there stays with "
-                         "Terraform");
+                         "it belongs to another Kubernetes cluster: keep managing it with Terraform");
     }
     if (r) {
         return r;
@@ -336,8 +331,7 @@ static int decide(struct import *import, const struct ctl_tf_resource *resource,
     if (tt_str_eq_c(resource->type, "terraform_data") ||
         tt_str_eq_c(resource->type, "null_resource")) {
         return leave_out(import, resource,
-                         "it stands for nothing outside of Terraform: put what it holds into "
-                         "spec.parameters of the stack");
+                         "it exists only in Terraform: move its values to spec.parameters of the Stack");
     }
     const struct ctl_resource *kind = find_kind(import, resource->type, true);
     if (kind) {
@@ -346,9 +340,7 @@ static int decide(struct import *import, const struct ctl_tf_resource *resource,
     if (tt_str_starts(resource->type, TT_STR(KUBERNETES))) {
         return adopt_object(import, resource, ret_object, err);
     }
-    TT_AUTO_FREE char *why = tt_xasprintf("no Provider has %.*s: add one that lists it "
-                                          "(docs/guides/infrastructure/clouds.md), and import "
-                                          "again",
+    TT_AUTO_FREE char *why = tt_xasprintf("no Provider lists %.*s: add one (docs/guides/infrastructure/clouds.md) and import again",
                                           TT_STR_ARG(resource->type));
     return leave_out(import, resource, why);
 }
@@ -439,22 +431,21 @@ static void tell(const struct import *import)
 {
     const char *file = import->out ? import->out : "FILE";
     size_t left_out = import->state.count - import->adopted_count;
-    (void)fprintf(stderr, "%zu of %zu resources can be taken over", import->adopted_count,
+    (void)fprintf(stderr, "%zu of %zu resources can be imported", import->adopted_count,
                   import->state.count);
-    (void)fprintf(stderr, left_out > 0 ? "; these not:\n%.*s" : ".\n%.*s",
+    (void)fprintf(stderr, left_out > 0 ? "; skipped:\n%.*s" : ".\n%.*s",
                   TT_STR_ARG(tt_buf_view(&import->report)));
     if (import->state.data_count + import->state.output_count > 0) {
         (void)fprintf(stderr,
-                      "Not in the file: %zu data sources, %zu outputs (write those into "
-                      "spec.outputs, as references).\n",
+                      "Not imported: %zu data sources, %zu outputs (add outputs to spec.outputs as references).\n",
                       import->state.data_count, import->state.output_count);
     }
     if (import->adopted_count > 0) {
         (void)fprintf(stderr,
-                      "Nothing was changed. The file may hold secrets: keep it like one. Next:\n"
-                      "  tuttictl plan -f %s           what it would do\n"
-                      "  tuttictl apply -f %s --wait   takes over\n"
-                      "  terraform state rm ADDRESS…          so that Terraform leaves it alone\n",
+                      "Nothing was changed. The file may contain secrets: store it securely. Next steps:\n"
+"  tuttictl plan -f %s           preview the changes\n"
+"  tuttictl apply -f %s --wait   adopt the resources\n"
+"  terraform state rm ADDRESS…          remove them from Terraform\n",
                       file, file);
     }
 }

@@ -35,7 +35,7 @@ static int parse_format(struct planning *planning, struct tt_err *err)
     int r = ctl_format_parse(planning->output_text, &planning->format, err);
     bool is_known = planning->format == CTL_FORMAT_TABLE || planning->format == CTL_FORMAT_JSON ||
                     planning->format == CTL_FORMAT_YAML;
-    return r != TT_OK || is_known ? r : TT_FAIL(err, TT_EBADREQUEST, "-o takes json or yaml");
+    return r != TT_OK || is_known ? r : TT_FAIL(err, TT_EBADREQUEST, "-o must be json or yaml");
 }
 
 static int plan(struct planning *planning, struct tt_err *err)
@@ -98,8 +98,8 @@ static int show_drift(const struct planning *planning, yyjson_val *plan,
         ctl_drift_show(drift->list, &text);
         tt_buf_c(&text, has_plan || has_drift ? ""
                         : plan != NULL && drift->unread.len == 0
-                            ? "All is as wanted.\n"
-                            : "What could be looked at is as wanted.\n");
+                            ? "No drift detected.\n"
+                            : "No drift detected in the resources that could be checked.\n");
         ctl_print_buf(&text);
     }
     return ctl_plan_has_changes(plan) || has_drift ? CTL_CHANGES : TT_OK;
@@ -109,11 +109,11 @@ static int show_drift(const struct planning *planning, yyjson_val *plan,
 static void tell_unread(const struct ctl_drift *drift)
 {
     if (drift->places.len > 0) {
-        (void)fprintf(stderr, "looked only into these namespaces, as you may not list all: %.*s\n",
+        (void)fprintf(stderr, "checked only these namespaces (no permission to list in all): %.*s\n",
                       TT_STR_ARG(tt_buf_view(&drift->places)));
     }
     if (drift->unread.len > 0) {
-        (void)fprintf(stderr, "not looked at, as you may not list them: %.*s\n",
+        (void)fprintf(stderr, "not checked (no permission to list): %.*s\n",
                       TT_STR_ARG(tt_buf_view(&drift->unread)));
     }
 }
@@ -136,7 +136,7 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
     tell_unread(&drift);
     ctl_drift_fini(&drift);
     if (planned == TT_EFORBIDDEN && stack.len == 0) {
-        (void)fprintf(stderr, "not compared with its stacks: %s\n", tt_err_cause(&cause));
+        (void)fprintf(stderr, "Stacks were not checked: %s\n", tt_err_cause(&cause));
     } else if (planned != TT_OK && found == TT_OK) {
         *err = cause;
         return planned;

@@ -71,7 +71,7 @@ static int put(struct undoing *undoing, yyjson_val *revision, struct tt_err *err
     tt_buf_init(&path, PATH_SIZE_MAX);
     tt_buf_init(&body, BODY_SIZE_MAX);
     if (!tt_json_put(doc, root, TT_STR("spec"), spec)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+        return TT_FAIL(err, TT_ETOOLARGE, "the Stack is too large");
     }
     tt_json_mut_write(&body, root);
     tt_buf_printf(&path, GROUP "%.*s/stacks/%.*s",
@@ -91,13 +91,12 @@ static int undo(struct undoing *undoing, struct tt_err *err)
     yyjson_val *revision = choose(undoing);
     if (revision == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND,
-                       "%.*s has no such revision that was ready (next: tuttictl get "
-                       "stackrevisions)",
+                       "%.*s has no matching ready revision; run \"tuttictl get stackrevisions\"",
                        TT_STR_ARG(undoing->name));
     }
     r = put(undoing, revision, err);
     if (r == TT_OK) {
-        ctl_print("stack/%.*s goes back to generation %lld\n", TT_STR_ARG(undoing->name),
+        ctl_print("stack/%.*s rolled back to generation %lld\n", TT_STR_ARG(undoing->name),
                   (long long)tt_json_get_i64(revision, "generation", 0));
     }
     return r;

@@ -108,7 +108,7 @@ static int print_env(struct terraform *terraform, struct tt_err *err)
     }
     ctl_print("%.*s", TT_STR_ARG(tt_buf_view(&out)));
     if (isatty(STDOUT_FILENO)) {
-        (void)fprintf(stderr, "# for a shell: eval \"$(tuttictl terraform env %s)\"\n",
+        (void)fprintf(stderr, "# to configure your shell, run: eval \"$(tuttictl terraform env %s)\"\n",
                       terraform->name);
     }
     return TT_OK;
@@ -150,7 +150,7 @@ static int unlock(struct terraform *terraform, struct tt_err *err)
     }
     struct tt_str who = tt_json_get_str(lock, "who");
     if (terraform->lock_id && !tt_str_eq_c(held, terraform->lock_id)) {
-        return TT_FAIL(err, TT_ECONFLICT, "%s has another lock by now: %.*s of %.*s",
+        return TT_FAIL(err, TT_ECONFLICT, "%s has a different lock: %.*s, held by %.*s",
                        terraform->name, TT_STR_ARG(held), TT_STR_ARG(who));
     }
     tt_buf_init(&body, PATH_SIZE_MAX);
@@ -162,7 +162,7 @@ static int unlock(struct terraform *terraform, struct tt_err *err)
         .method = "DELETE", .path = tt_buf_view(&lock_path), .body = tt_buf_view(&body)};
     r = ctl_ask(terraform->session, &request, &answer, err);
     if (r == TT_OK) {
-        ctl_print("%s: the lock of %.*s is gone\n", terraform->name, TT_STR_ARG(who));
+        ctl_print("%s: released the lock held by %.*s\n", terraform->name, TT_STR_ARG(who));
     }
     return r;
 }

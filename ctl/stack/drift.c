@@ -33,7 +33,7 @@ struct search {
 
 static int too_large(struct tt_err *err)
 {
-    return TT_FAIL(err, TT_ETOOLARGE, "there are too many objects: look at one stack at a time");
+    return TT_FAIL(err, TT_ETOOLARGE, "too many objects: check one Stack at a time");
 }
 
 static struct tt_str keep(struct search *search, struct tt_str text)
@@ -318,7 +318,7 @@ void ctl_drift_show(yyjson_mut_val *list, struct tt_buf *text)
     size_t i, count;
     yyjson_mut_val *object;
     if (yyjson_mut_arr_size(list) > 0) {
-        tt_buf_c(text, "Changed outside:\n");
+        tt_buf_c(text, "Objects changed outside of tutti:\n");
     }
     yyjson_mut_arr_foreach(list, i, count, object)
     {

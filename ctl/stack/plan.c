@@ -34,7 +34,7 @@ int ctl_plan_ask(struct ctl_session *session, const struct ctl_plan_request *req
     tt_json_array_end(&w);
     tt_json_object_end(&w);
     if (!tt_buf_ok(&body)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the manifests have more than %d MiB: plan them in parts",
+        return TT_FAIL(err, TT_ETOOLARGE, "the manifests exceed %d MiB: plan them in smaller sets",
                        BODY_SIZE_MAX >> 20);
     }
     const struct ctl_request post = {
@@ -51,9 +51,9 @@ static const struct {
     const char *count;  /* text after the count */
     bool is_loss;       /* repeated in the list of destroyed objects */
 } actions[] = {
-    {"create", "+", "to create", false},    {"update", "~", "to change", false},
-    {"replace", "-/+", "to replace", true}, {"delete", "-", "to delete", true},
-    {"release", "  ×", "to let go", false}, {"refuse", "!", "impossible", false},
+    {"create", "+", "to add", false},    {"update", "~", "to change", false},
+    {"replace", "-/+", "to replace", true}, {"delete", "-", "to destroy", true},
+    {"release", "  ×", "to forget", false}, {"refuse", "!", "impossible", false},
     {"unchanged", " ", "unchanged", false},
 };
 enum { ACTION_COUNT = sizeof actions / sizeof actions[0] };
@@ -83,7 +83,7 @@ int ctl_plan_exit_code(yyjson_val *plan)
 static void show_counts(yyjson_val *plan, struct tt_buf *text)
 {
     bool is_first = true;
-    tt_buf_c(text, ctl_plan_has_changes(plan) ? "Plan: " : "Nothing to do: ");
+    tt_buf_c(text, ctl_plan_has_changes(plan) ? "Plan: " : "No changes: ");
     for (size_t i = 0; i < ACTION_COUNT; i++) {
         int64_t count = count_of(plan, actions[i].action);
         if (count > 0) {
@@ -92,7 +92,7 @@ static void show_counts(yyjson_val *plan, struct tt_buf *text)
             is_first = false;
         }
     }
-    tt_buf_c(text, is_first ? "there is nothing.\n" : ".\n");
+    tt_buf_c(text, is_first ? "no resources.\n" : ".\n");
 }
 
 static size_t action_of(yyjson_val *change)
@@ -136,7 +136,7 @@ static void show_field(yyjson_val *field, struct tt_buf *text)
     (void)ctl_write_printable(text, tt_json_get_str(field, "path"));
     tt_buf_c(text, ": ");
     if (yyjson_is_true(yyjson_obj_get(field, "isSecret"))) {
-        tt_buf_c(text, "(not shown)\n");
+        tt_buf_c(text, "(sensitive value)\n");
         return;
     }
     if (before != NULL) {
@@ -144,7 +144,7 @@ static void show_field(yyjson_val *field, struct tt_buf *text)
         tt_buf_c(text, " → ");
     }
     if (unknown.len > 0) {
-        tt_buf_c(text, "(known later: ");
+        tt_buf_c(text, "(known after apply: ");
         (void)ctl_write_printable(text, unknown);
         tt_buf_c(text, ")");
     } else if (after != NULL) {
@@ -175,7 +175,7 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
         (void)ctl_write_printable(text, successor);
     }
     if (why.len > 0) {
-        tt_buf_c(text, strcmp(actions[action].action, "replace") == 0 ? ", forced by " : ": ");
+        tt_buf_c(text, strcmp(actions[action].action, "replace") == 0 ? ", replacement forced by " : ": ");
         (void)ctl_write_printable(text, why);
     }
     tt_buf_char(text, '\n');
@@ -196,7 +196,7 @@ static void show_losses(yyjson_val *plan, struct tt_buf *text)
     yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, change)
     {
         if (actions[action_of(change)].is_loss) {
-            tt_buf_c(text, is_first ? "\nWhat is there now and will be deleted:\n" : "");
+            tt_buf_c(text, is_first ? "\nThe following objects will be destroyed:\n" : "");
             tt_buf_c(text, "  ");
             show_object(change, text);
             tt_buf_char(text, '\n');

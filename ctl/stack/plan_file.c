@@ -36,7 +36,7 @@ static int hash_of(const struct ctl_manifest *manifest, char ret_text[HASH_TEXT_
     if (ok) {
         (void)tt_hex_encode(hash, HASH_SIZE, ret_text); /* fixed size */
     }
-    return ok ? TT_OK : TT_FAIL(err, TT_EINTERNAL, "the manifests cannot be hashed");
+    return ok ? TT_OK : TT_FAIL(err, TT_EINTERNAL, "cannot hash the manifests");
 }
 
 static int write_file(const char *path, const struct tt_buf *text, struct tt_err *err)
@@ -77,7 +77,7 @@ int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
     tt_json_array(&w, "files");
     for (size_t i = 0; r == TT_OK && i < sources->files.count; i++) {
         if (strcmp(sources->files.items[i], "-") == 0) {
-            r = TT_FAIL(err, TT_EBADREQUEST, "--out needs files that can be read again, not -f -");
+            r = TT_FAIL(err, TT_EBADREQUEST, "--out cannot be used with -f -: apply must read the files again");
         }
         tt_json_c(&w, NULL, sources->files.items[i]);
     }
@@ -86,7 +86,7 @@ int ctl_plan_save(const char *path, const struct ctl_plan_sources *sources,
     tt_json_object_end(&w);
     tt_buf_char(&text, '\n');
     if (r == TT_OK && (!tt_buf_ok(&text) || !tt_buf_ok(&changes))) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "the plan is too large to be saved");
+        r = TT_FAIL(err, TT_ETOOLARGE, "the plan is too large to save");
     }
     return r == TT_OK ? write_file(path, &text, err) : r;
 }
@@ -106,14 +106,14 @@ int ctl_plan_load(const char *path, struct ctl_saved_plan *ret, struct tt_err *e
         ctl_saved_plan_fini(&saved);
         return TT_FAIL(
             err, TT_EBADREQUEST,
-            "%s is no saved plan: tuttictl plan --out makes one, and -f applies manifests", path);
+            "%s is not a saved plan: create one with \"tuttictl plan --out\", or use -f for manifests", path);
     }
     saved.sources.recursive = yyjson_is_true(yyjson_obj_get(root, "recursive"));
     yyjson_arr_foreach(yyjson_obj_get(root, "files"), i, n, file)
     {
         if (!yyjson_is_str(file) || saved.sources.files.count == TT_OPTION_VALUES_MAX) {
             ctl_saved_plan_fini(&saved);
-            return TT_FAIL(err, TT_EBADREQUEST, "%s: its list of files cannot be read", path);
+            return TT_FAIL(err, TT_EBADREQUEST, "%s: the saved plan has an invalid file list", path);
         }
         saved.sources.files.items[saved.sources.files.count++] = yyjson_get_str(file);
     }
@@ -201,14 +201,14 @@ static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct
         }
         yyjson_val *is = find(now, change, i);
         if (is == NULL || !is_same_change(change, is)) {
-            tell(text, change, is == NULL ? "needs no change any more" : "has changed");
+            tell(text, change, is == NULL ? "no longer needs a change" : "has changed");
             count++;
         }
     }
     yyjson_arr_foreach(now, i, n, change)
     {
         if (belongs_to(change, object) && find(saved, change, i) == NULL) {
-            tell(text, change, "would change, too");
+            tell(text, change, "would also change");
             count++;
         }
     }
@@ -230,7 +230,7 @@ static int ask_again(const struct ctl_saved_plan *saved, int64_t object,
     size_t count = compare(yyjson_obj_get(yyjson_doc_get_root(saved->doc), "changes"), object,
                            yyjson_obj_get(now, "changes"), &text);
     if (count > 0) {
-        return TT_FAIL(err, TT_ECONFLICT, "%zu moved since the plan was made: plan again (%s)",
+        return TT_FAIL(err, TT_ECONFLICT, "saved plan is stale: run \"tuttictl plan\" again (%zu changed: %s)",
                        count, text.ptr);
     }
     *ret_revision = (uint64_t)tt_json_get_i64(now, "revision", 0);
@@ -245,7 +245,7 @@ int ctl_plan_check(const struct ctl_saved_plan *saved, const struct ctl_manifest
     int r = hash_of(manifest, hash, err);
     if (r == TT_OK &&
         !tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(saved->doc), "sha256"), hash)) {
-        return TT_FAIL(err, TT_ECONFLICT, "its files say something else by now: plan again");
+        return TT_FAIL(err, TT_ECONFLICT, "saved plan is stale: the manifests have changed; run \"tuttictl plan\" again");
     }
     return r == TT_OK ? ask_again(saved, -1, &request, session, ret_revision, err) : r;
 }

@@ -101,16 +101,14 @@ static struct tt_str alias_of(struct tt_str provider)
 static const char *what_is_against(yyjson_val *instance)
 {
     if (tt_json_get_str(instance, "deposed").len > 0) {
-        return "it is about to be deleted by Terraform: run terraform apply first";
+        return "it is deposed, and Terraform will destroy it: run \"terraform apply\" first";
     }
     if (tt_str_eq_c(tt_json_get_str(instance, "status"), "tainted")) {
-        return "it is about to be replaced by Terraform: run terraform apply, or terraform "
-               "untaint, "
-               "first";
+        return "it is tainted, and Terraform will replace it: run \"terraform apply\" or \"terraform untaint\" first";
     }
     return yyjson_is_obj(yyjson_obj_get(instance, "attributes"))
                ? NULL
-               : "the state has no attributes of it: run terraform apply -refresh-only first";
+               : "it has no attributes in the state: run \"terraform apply -refresh-only\" first";
 }
 
 static int read_instance(struct reading *reading, yyjson_val *resource, yyjson_val *instance,
@@ -182,11 +180,11 @@ int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *r
     struct reading reading = {arena, &state};
     if (yyjson_obj_get(root, "encrypted_data")) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "the state is encrypted: let its project print it (tofu state pull)");
+                       "the state is encrypted: export it from its project with \"tofu state pull\"");
     }
     if (tt_json_get_i64(root, "version", 0) != VERSION) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "this is no Terraform state of version %d: terraform state pull prints one",
+                       "not a Terraform state of version %d: export one with \"terraform state pull\"",
                        (int)VERSION);
     }
     int r = read_resources(&reading, yyjson_obj_get(root, "resources"), err);

@@ -133,7 +133,7 @@ static int start(struct ctl_call *call, const char *name, const char *input, str
         tt_json_str(&w, "alias", choice.alias);
     }
     if (!put_json(&w, "input", input)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--input is no JSON: %.80s", input);
+        return TT_FAIL(err, TT_EBADREQUEST, "--input is not valid JSON: %.80s", input);
     }
     tt_json_object_end(&w);
     tt_json_object_end(&w);
@@ -193,7 +193,7 @@ static int stop(struct ctl_call *call, struct tt_err *err)
     }
     if (r == TT_OK) {
         ctl_print("execution.workflow.tutti.dev/%s %s\n", call->name,
-                  has_ended ? "has ended already" : "is stopped");
+                  has_ended ? "already finished" : "stopped");
     }
     return r;
 }
@@ -220,14 +220,14 @@ static int redrive(struct ctl_call *call, struct tt_err *err)
     struct tt_str phase = tt_json_get_str(execution, "status.phase");
     if (tt_json_get_str(execution, "status.completionTime").len == 0 ||
         tt_str_eq_c(phase, "Succeeded")) {
-        return TT_FAIL(err, TT_ECONFLICT, "%s is %.*s: only what ended without success goes on",
+        return TT_FAIL(err, TT_ECONFLICT, "%s is %.*s: only executions that ended unsuccessfully can be redriven",
                        call->name, TT_STR_ARG(phase));
     }
     (void)snprintf(body, sizeof body, "{\"spec\":{\"redrive\":%lld}}",
                    (long long)tt_json_get_i64(execution, "status.redriveCount", 0) + 1);
     r = ctl_call_patch(call, "executions", "", tt_str_c(body), err);
     if (r == TT_OK) {
-        ctl_print("execution.workflow.tutti.dev/%s goes on\n", call->name);
+        ctl_print("execution.workflow.tutti.dev/%s redriven\n", call->name);
     }
     return r;
 }
@@ -249,7 +249,7 @@ static int answer(struct ctl_call *call, const struct result *result, struct tt_
     TT_AUTO_BUF struct tt_buf body = {0};
     struct tt_json_writer w;
     if ((result->output == NULL) == (result->error == NULL)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give --output JSON, or --error NAME");
+        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of --output JSON and --error NAME");
     }
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_json_begin(&w, &body);
@@ -260,13 +260,13 @@ static int answer(struct ctl_call *call, const struct result *result, struct tt_
         tt_json_c(&w, "error", result->error);
         tt_json_c(&w, "cause", result->cause);
     } else if (!put_json(&w, "output", result->output)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--output is no JSON: %.80s", result->output);
+        return TT_FAIL(err, TT_EBADREQUEST, "--output is not valid JSON: %.80s", result->output);
     }
     tt_json_object_end(&w);
     tt_json_object_end(&w);
     int r = ctl_call_patch(call, "tasks", "/status", tt_buf_view(&body), err);
     if (r == TT_OK) {
-        ctl_print("task.workflow.tutti.dev/%s answered\n", call->name);
+        ctl_print("task.workflow.tutti.dev/%s completed\n", call->name);
     }
     return r;
 }
@@ -293,7 +293,7 @@ static int find_approval(struct ctl_call *call, struct ctl_answer *ret, struct t
     yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(ret->doc), "items");
     if (yyjson_arr_size(items) > 1) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%s asks %zu questions: name one of them (tuttictl get approvals)",
+                       "%s has %zu approval requests: specify one (run \"tuttictl get approvals\")",
                        call->name, yyjson_arr_size(items));
     }
     struct tt_str name = tt_json_get_str(yyjson_arr_get_first(items), "metadata.name");

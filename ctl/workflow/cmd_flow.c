@@ -245,7 +245,7 @@ static int run_graph(const struct ctl_args *args, struct tt_err *err)
 {
     struct drawing *drawing = args->state;
     if (args->word_count + (drawing->file != NULL) + (drawing->execution != NULL) != 1) {
-        return TT_FAIL(err, TT_EBADREQUEST, "give one of STATE-MACHINE, -e EXECUTION and -f FILE");
+        return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STATE-MACHINE, -e EXECUTION and -f FILE");
     }
     drawing->arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     int r = drawing->file != NULL ? draw_file(drawing, err) : draw_stored(drawing, args, err);

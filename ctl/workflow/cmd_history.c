@@ -185,7 +185,7 @@ static int print_history(struct ctl_call *call, enum ctl_format format, struct t
     int r = ctl_call_history(call, 1, gather, &text, err);
     tt_buf_char(&text, ']');
     if (r == TT_OK && !tt_buf_ok(&text)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the history is larger than %d bytes", HISTORY_SIZE_MAX);
+        return TT_FAIL(err, TT_ETOOLARGE, "the history exceeds %d bytes", HISTORY_SIZE_MAX);
     }
     r = r == TT_OK ? tt_json_read_large(arena, tt_buf_view(&text), HISTORY_SIZE_MAX, &doc, err) : r;
     if (r == TT_OK) {

@@ -58,7 +58,7 @@ static int get_over(int r, const struct tt_err *err)
         return r;
     }
     if (r != TT_EEXPIRED && r != TT_ETIMEOUT && r != TT_ECLOSED) {
-        (void)fprintf(stderr, "%s: trying again\n", tt_err_cause(err));
+        (void)fprintf(stderr, "%s; retrying\n", tt_err_cause(err));
     }
     pause_ms(PAUSE_MS);
     return TT_OK;
@@ -145,7 +145,7 @@ static int run_program(struct worker *worker, struct tt_str input, struct tt_buf
     FILE *in = file_with(input), *out = file_with(TT_STR(""));
     pid_t pid = 0;
     int r = in != NULL && out != NULL ? spawn(worker, fileno(in), fileno(out), &pid, err)
-                                      : TT_FAIL_ERRNO(err, errno, "make a temporary file");
+                                      : TT_FAIL_ERRNO(err, errno, "create a temporary file");
     r = r == TT_OK ? wait_for_end(worker, pid, ret_status, err) : r;
     if (r == TT_OK) {
         char piece[4096];
@@ -209,7 +209,7 @@ static int answer(struct worker *worker, bool is_good, struct tt_str text, struc
     }
     tt_json_object_end(&w);
     tt_json_object_end(&w);
-    int r = tt_buf_ok(&body) ? TT_EUNAVAILABLE : TT_FAIL(err, TT_ETOOLARGE, "it wrote too much");
+    int r = tt_buf_ok(&body) ? TT_EUNAVAILABLE : TT_FAIL(err, TT_ETOOLARGE, "the command's output is too large");
     while (tt_err_retryable(r)) { /* the result must not be lost */
         tt_err_init(err);
         r = ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
@@ -221,7 +221,7 @@ static int answer(struct worker *worker, bool is_good, struct tt_str text, struc
         return r;
     }
     ctl_print("%s: %s\n", worker->call.name,
-              r != TT_OK ? "nobody waits for it any more"
+              r != TT_OK ? "the task no longer exists"
               : is_begun ? "begun"
               : is_good  ? "succeeded"
                          : "failed");
@@ -285,7 +285,7 @@ static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
     }
     bool has_exited = WIFEXITED(status), fits = tt_buf_ok(&output);
     struct tt_str text = fits ? tt_str_trim(tt_buf_view(&output))
-                              : TT_STR("States.DataLimitExceeded: it wrote more than 300 KiB");
+                              : TT_STR("States.DataLimitExceeded: the output exceeds 300 KiB");
     bool is_good = fits && has_exited && WEXITSTATUS(status) == 0;
     if (!is_good && text.len == 0) {
         (void)snprintf(ended, sizeof ended, has_exited ? "exit status %d" : "signal %d",
@@ -296,7 +296,7 @@ static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
     r = answer(worker, is_good, text, err);
     if (r == TT_ETOOLARGE || r == TT_EBADREQUEST || r == TT_EINVALID) {
         /* Fail the task; otherwise it would stay pending and end every worker that claims it. */
-        text = TT_STR("States.TaskFailed: the cluster does not take what it wrote");
+        text = TT_STR("States.TaskFailed: the cluster rejected the command's output");
         r = answer(worker, false, text, err);
     }
     return r;

@@ -32,7 +32,7 @@ static int read_definition(const char *path, struct tt_arena *arena, struct tt_a
     size_t count = faults.count + faults.dropped;
     return r == TT_OK
                ? TT_OK
-               : TT_FAIL(err, TT_EINVALID, "%s: %zu fault%s", path, count, count == 1 ? "" : "s");
+               : TT_FAIL(err, TT_EINVALID, "%s: %zu error%s", path, count, count == 1 ? "" : "s");
 }
 
 static int run_validate(const struct ctl_args *args, struct tt_err *err)
@@ -114,7 +114,7 @@ static int take_tasks(struct trial *trial, struct tt_err *err)
     size_t count = trial->open_count + trial->now.task_count;
     struct tt_asl_task *open = tt_arena_alloc(trial->arena, (count + 1) * sizeof *open);
     if (open == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the execution needs more memory than allowed");
+        return TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
     }
     if (trial->open_count > 0) {
         memcpy(open, trial->open, trial->open_count * sizeof *open);

@@ -92,7 +92,7 @@ static void check_reachable(struct asl_check *c, const struct asl_place *place,
         .todo = tt_arena_alloc(c->arena, (states->count + 1) * sizeof(size_t)),
     };
     if (flood.is_reached == NULL || flood.todo == NULL) {
-        asl_fault(c, place, "the definition needs more memory to be checked than allowed");
+        asl_fault(c, place, "validating the definition exceeds the memory limit");
         return;
     }
     memset(flood.is_reached, 0, states->count + 1);
@@ -109,7 +109,7 @@ static void check_reachable(struct asl_check *c, const struct asl_place *place,
         struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
         yyjson_mut_val **found = asl_states_find(states, here.name);
         if (found != NULL && !flood.is_reached[found - states->names]) {
-            asl_fault(c, &here, "no way leads to this state from StartAt");
+            asl_fault(c, &here, "state is not reachable from StartAt");
         }
     }
 }
@@ -135,12 +135,12 @@ static void check_states(struct asl_check *c, const struct asl_place *place, yyj
         struct tt_str name = tt_json_mut_str_of(key);
         struct asl_place here = {.parent = place, .name = name};
         if (name.len == 0 || tt_utf8_count(name) > 80) {
-            asl_fault(c, &here, "a state's name has 1 to 80 characters");
+            asl_fault(c, &here, "state name must have 1 to 80 characters");
         }
         for (const struct asl_states *outer = c->states->outer; outer != NULL;
              outer = outer->outer) {
             if (asl_states_find(outer, name) != NULL) {
-                asl_fault(c, &here, "a state around this one has the same name");
+                asl_fault(c, &here, "an enclosing state machine has a state with the same name");
             }
         }
         has_end = has_end || ends(state);
@@ -148,7 +148,7 @@ static void check_states(struct asl_check *c, const struct asl_place *place, yyj
     }
     if (!has_end) {
         asl_fault(c, place,
-                  "no state ends it: one needs \"End\": true, or the type Succeed or Fail");
+                  "no terminal state: a state needs \"End\": true, or the type Succeed or Fail");
     }
 }
 
@@ -157,7 +157,7 @@ static void check_config(struct asl_check *c, const struct asl_place *place, yyj
     size_t i, count;
     yyjson_mut_val *key, *val;
     if (!yyjson_mut_is_obj(config)) {
-        asl_fault(c, place, "it takes {\"Mode\": \"INLINE\"} or \"DISTRIBUTED\"");
+        asl_fault(c, place, "must be an object with Mode \"INLINE\" or \"DISTRIBUTED\"");
     }
     yyjson_mut_obj_foreach(config, i, count, key, val)
     {
@@ -165,12 +165,12 @@ static void check_config(struct asl_check *c, const struct asl_place *place, yyj
         struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
         if (tt_str_eq_c(here.name, "Mode")) {
             if (!tt_str_eq_c(text, "INLINE") && !tt_str_eq_c(text, "DISTRIBUTED")) {
-                asl_new_fault(c, &here, "it has to be \"INLINE\" or \"DISTRIBUTED\"");
+                asl_new_fault(c, &here, "must be \"INLINE\" or \"DISTRIBUTED\"");
             }
         } else if (!tt_str_eq_c(here.name, "ExecutionType")) {
-            asl_new_fault(c, &here, "it takes Mode and ExecutionType only");
+            asl_new_fault(c, &here, "only Mode and ExecutionType are allowed");
         } else if (!tt_str_eq_c(text, "STANDARD") && !tt_str_eq_c(text, "EXPRESS")) {
-            asl_new_fault(c, &here, "it has to be \"STANDARD\" or \"EXPRESS\"");
+            asl_new_fault(c, &here, "must be \"STANDARD\" or \"EXPRESS\"");
         }
     }
 }
@@ -182,11 +182,11 @@ static void check_field(struct asl_check *c, const struct asl_place *place, yyjs
     bool is_root = place->parent == NULL;
     if (tt_str_eq_c(name, "Comment")) {
         if (!yyjson_mut_is_str(val)) {
-            asl_fault(c, place, "it has to be a string");
+            asl_fault(c, place, "must be a string");
         }
     } else if (is_root && tt_str_eq_c(name, "Version")) {
         if (!tt_str_eq_c(tt_json_mut_str_of(val), "1.0")) {
-            asl_new_fault(c, place, "the version of the language is \"1.0\"");
+            asl_new_fault(c, place, "must be \"1.0\"");
         }
     } else if (tt_str_eq_c(name, "QueryLanguage")) {
         asl_check_language(c, place, val);
@@ -195,7 +195,7 @@ static void check_field(struct asl_check *c, const struct asl_place *place, yyjs
     } else if (is_processor && tt_str_eq_c(name, "ProcessorConfig")) {
         check_config(c, place, val);
     } else if (!tt_str_eq_c(name, "StartAt") && !tt_str_eq_c(name, "States")) { /* checked by the caller */
-        asl_fault(c, place, "a state machine has no such field");
+        asl_fault(c, place, "unknown field in a state machine");
     }
 }
 
@@ -208,7 +208,7 @@ void asl_check_machine(struct asl_check *c, const struct asl_place *place, yyjso
     yyjson_mut_val *object = tt_json_member(machine, TT_STR("States"));
     const struct asl_states *outer = c->states;
     if (!yyjson_mut_is_obj(machine)) {
-        asl_fault(c, place, "it has to be an object with StartAt and States");
+        asl_fault(c, place, "must be an object with StartAt and States");
         return;
     }
     yyjson_mut_obj_foreach(machine, i, count, key, val)
@@ -228,7 +228,7 @@ void asl_check_machine(struct asl_check *c, const struct asl_place *place, yyjso
     struct asl_place here = {.parent = place, .name = TT_STR("States")};
     const struct asl_states *states = yyjson_mut_is_obj(object) ? collect_states(c, object) : NULL;
     if (states == NULL || states->count == 0) {
-        asl_fault(c, &here, "it has to be an object with at least one state");
+        asl_fault(c, &here, "must be an object with at least one state");
         return;
     }
     c->states = states;
@@ -253,7 +253,7 @@ static int check_all(struct tt_asl_machine *machine, struct tt_str text, bool is
     tt_err_init(&why);
     int r = text.len <= TT_ASL_DEFINITION_SIZE_MAX
                 ? tt_json_parse(machine->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &why)
-                : TT_FAIL(&why, TT_ETOOLARGE, "a definition has at most %d bytes",
+                : TT_FAIL(&why, TT_ETOOLARGE, "the definition exceeds %d bytes",
                           (int)TT_ASL_DEFINITION_SIZE_MAX);
     if (r != TT_OK && !asl_find_repeated(&c)) {
         asl_fault(&c, NULL, "%s", tt_err_cause(&why));

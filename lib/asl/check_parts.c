@@ -9,8 +9,8 @@ bool asl_check_target(struct asl_check *c, const struct asl_place *place, yyjson
 {
     struct tt_str text = tt_json_mut_str_of(name);
     if (text.ptr == NULL || asl_states_find(c->states, text) == NULL) {
-        asl_fault(c, place, "it has to be the name of a state beside it%s%.*s%s",
-                  text.ptr != NULL ? ": there is no \"" : "", TT_STR_ARG(tt_str_head(text, 80)),
+        asl_fault(c, place, "must name a state in the same States object%s%.*s%s",
+                  text.ptr != NULL ? ": unknown state \"" : "", TT_STR_ARG(tt_str_head(text, 80)),
                   text.ptr != NULL ? "\"" : "");
         return false;
     }
@@ -23,7 +23,7 @@ bool asl_check_whole(struct asl_check *c, const struct asl_place *place, yyjson_
     int64_t number;
     bool is_good = tt_json_mut_to_i64(val, &number) && number >= min && number <= max;
     if (!is_good) {
-        asl_fault(c, place, "it has to be a whole number from %lld to %lld", (long long)min,
+        asl_fault(c, place, "must be an integer from %lld to %lld", (long long)min,
                   (long long)max);
     }
     return is_good;
@@ -37,7 +37,7 @@ check_expression(struct asl_check *c, const struct asl_place *place, yyjson_mut_
     struct tt_err why;
     tt_err_init(&why);
     if (!yyjson_mut_is_str(val)) {
-        asl_fault(c, place, "it has to be a string with a JSONPath");
+        asl_fault(c, place, "must be a string with a JSONPath");
     } else if (asl_expression_parse(c->arena, tt_json_mut_str_of(val), &x, &why) != TT_OK) {
         asl_fault(c, place, "%s", tt_err_cause(&why));
         return NULL;
@@ -49,7 +49,7 @@ bool asl_check_path(struct asl_check *c, const struct asl_place *place, yyjson_m
 {
     const struct asl_expression *x = check_expression(c, place, path);
     if (x != NULL && asl_expression_origin(x) == ASL_FROM_FUNCTION) {
-        asl_fault(c, place, "it has to be a JSONPath, not a function");
+        asl_fault(c, place, "must be a JSONPath, not a function");
         return false;
     }
     return x != NULL;
@@ -60,7 +60,7 @@ bool asl_check_result_path(struct asl_check *c, const struct asl_place *place, y
     const struct asl_expression *x = check_expression(c, place, path);
     if (x != NULL && (asl_expression_origin(x) != ASL_FROM_INPUT ||
                       !tt_json_path_is_reference(asl_expression_path(x)))) {
-        asl_fault(c, place, "it has to name one place in the input, such as $.result");
+        asl_fault(c, place, "must be a reference path in the input, such as $.result");
         return false;
     }
     return x != NULL;
@@ -77,7 +77,7 @@ bool asl_check_text_path(struct asl_check *c, const struct asl_place *place, yyj
         gives_text = gives_text || tt_str_starts(tt_json_mut_str_of(path), tt_str_c(texts[i]));
     }
     if (x != NULL && !gives_text) {
-        asl_fault(c, place, "this function does not give a text");
+        asl_fault(c, place, "this function does not return a string");
     }
     return gives_text;
 }
@@ -94,7 +94,7 @@ static void check_member(struct asl_check *c, const struct asl_place *place, yyj
     }
     (void)check_expression(c, place, val);
     if (tt_json_member(object, name) != NULL) {
-        asl_fault(c, place, "the member is there twice, as a constant and as an expression");
+        asl_fault(c, place, "the member is defined both as a constant and as an expression");
     }
 }
 
@@ -120,7 +120,7 @@ void asl_check_assign(struct asl_check *c, const struct asl_place *place, yyjson
     size_t i, count;
     yyjson_mut_val *key, *item;
     if (!yyjson_mut_is_obj(assign)) {
-        asl_fault(c, place, "it has to be an object of variables");
+        asl_fault(c, place, "must be an object of variables");
         return;
     }
     yyjson_mut_obj_foreach(assign, i, count, key, item)
@@ -129,7 +129,7 @@ void asl_check_assign(struct asl_check *c, const struct asl_place *place, yyjson
         struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
         (void)asl_is_dynamic(here.name, &name);
         if (!asl_is_variable_name(name) || tt_str_eq_c(name, "states")) {
-            asl_fault(c, &here, "a variable has up to 80 letters, digits and _, no digit first");
+            asl_fault(c, &here, "variable name must have at most 80 letters, digits and _, and not start with a digit");
         }
     }
     asl_check_template(c, place, assign);
@@ -145,14 +145,14 @@ static void check_operand(struct asl_check *c, const struct asl_place *place,
         (void)asl_check_path(c, place, val);
     } else if (op->relation == ASL_IS || op->type == ASL_BOOLEAN) {
         if (!yyjson_mut_is_bool(val)) {
-            asl_fault(c, place, "it has to be true or false");
+            asl_fault(c, place, "must be true or false");
         }
     } else if (op->type == ASL_STRING && !yyjson_mut_is_str(val)) {
-        asl_fault(c, place, "it has to be a string");
+        asl_fault(c, place, "must be a string");
     } else if (op->type == ASL_NUMERIC && !tt_json_is_number(val)) {
-        asl_fault(c, place, "it has to be a number");
+        asl_fault(c, place, "must be a number");
     } else if (op->type == ASL_TIMESTAMP && !asl_timestamp(val, &ms)) {
-        asl_fault(c, place, "it has to be a time such as \"2016-03-14T01:59:00Z\"");
+        asl_fault(c, place, "must be a timestamp such as \"2016-03-14T01:59:00Z\"");
     }
 }
 
@@ -173,7 +173,7 @@ static bool check_combination(struct asl_check *c, const struct asl_place *place
         return false;
     }
     if (yyjson_mut_arr_size(val) == 0) {
-        asl_fault(c, place, "it has to be a list of rules");
+        asl_fault(c, place, "must be a list of rules");
     }
     yyjson_mut_arr_foreach(val, i, count, item)
     {
@@ -202,7 +202,7 @@ static bool check_rule_field(struct asl_check *c, const struct asl_place *place,
     } else if (is_top && tt_str_eq_c(name, "Assign")) {
         asl_check_assign(c, place, val);
     } else if (!tt_str_eq_c(name, "Comment")) {
-        asl_fault(c, place, "a rule has no such field");
+        asl_fault(c, place, "unknown field in a rule");
     }
     return false;
 }
@@ -214,7 +214,7 @@ static void check_rule(struct asl_check *c, const struct asl_place *place, yyjso
     yyjson_mut_val *key, *val;
     bool is_combined = false;
     if (!yyjson_mut_is_obj(rule)) {
-        asl_fault(c, place, "a rule has to be an object");
+        asl_fault(c, place, "a rule must be an object");
         return;
     }
     yyjson_mut_obj_foreach(rule, i, count, key, val)
@@ -226,7 +226,7 @@ static void check_rule(struct asl_check *c, const struct asl_place *place, yyjso
         tests += is_test;
     }
     if (tests != 1) {
-        asl_fault(c, place, "a rule has exactly one comparison, And, Or or Not; here are %zu",
+        asl_fault(c, place, "a rule must have exactly one comparison, And, Or or Not; found %zu",
                   tests);
     } else if (!is_combined && tt_json_member(rule, TT_STR("Variable")) == NULL) {
         asl_fault(c, place, "the field Variable is missing");
@@ -241,7 +241,7 @@ void asl_check_choices(struct asl_check *c, const struct asl_place *place, yyjso
     size_t i, count;
     yyjson_mut_val *rule;
     if (yyjson_mut_arr_size(list) == 0) {
-        asl_fault(c, place, "it has to be a list of at least one rule");
+        asl_fault(c, place, "must be a list of at least one rule");
     }
     yyjson_mut_arr_foreach(list, i, count, rule)
     {
@@ -258,15 +258,15 @@ static void check_errors(struct asl_check *c, const struct asl_place *place, yyj
     size_t i, count;
     yyjson_mut_val *item;
     if (yyjson_mut_arr_size(errors) == 0) {
-        asl_fault(c, place, "it has to be a list of at least one error name");
+        asl_fault(c, place, "must be a list of at least one error name");
     }
     yyjson_mut_arr_foreach(errors, i, count, item)
     {
         struct asl_place here = {.parent = place, .index = i};
         if (!yyjson_mut_is_str(item)) {
-            asl_fault(c, &here, "an error name has to be a string");
+            asl_fault(c, &here, "an error name must be a string");
         } else if (tt_str_eq_c(tt_json_mut_str_of(item), "States.ALL") && (count > 1 || !is_last)) {
-            asl_fault(c, &here, "States.ALL has to stand alone and in the last entry");
+            asl_fault(c, &here, "States.ALL must appear alone and in the last entry");
         }
     }
 }
@@ -286,15 +286,15 @@ static void check_retrier_field(struct asl_check *c, const struct asl_place *pla
         (void)asl_check_whole(c, place, val, 1, c->is_kept ? DELAY_MAX + 1 : DELAY_MAX);
     } else if (tt_str_eq_c(name, "BackoffRate")) {
         if (!tt_json_to_double(val, &rate) || !(rate >= 1 && rate <= 1e6)) {
-            asl_fault(c, place, "it has to be a number from 1");
+            asl_fault(c, place, "must be a number from 1 to 1000000");
         }
     } else if (tt_str_eq_c(name, "JitterStrategy")) {
         struct tt_str text = tt_json_mut_str_of(val);
         if (!tt_str_eq_c(text, "FULL") && !tt_str_eq_c(text, "NONE")) {
-            asl_fault(c, place, "it has to be \"FULL\" or \"NONE\"");
+            asl_fault(c, place, "must be \"FULL\" or \"NONE\"");
         }
     } else if (!tt_str_eq_c(name, "Comment")) {
-        asl_fault(c, place, "a retrier has no such field");
+        asl_fault(c, place, "unknown field in a retrier");
     }
 }
 
@@ -313,7 +313,7 @@ static void check_catcher_field(struct asl_check *c, const struct asl_place *pla
     } else if (tt_str_eq_c(name, "Assign")) {
         asl_check_assign(c, place, val);
     } else if (!tt_str_eq_c(name, "Comment")) {
-        asl_fault(c, place, "a catcher has no such field");
+        asl_fault(c, place, "unknown field in a catcher");
     }
 }
 
@@ -323,7 +323,7 @@ static void check_handlers(struct asl_check *c, const struct asl_place *place, y
     size_t i, count, m, members;
     yyjson_mut_val *handler, *key, *val;
     if (!yyjson_mut_is_arr(list)) {
-        asl_fault(c, place, "it has to be a list");
+        asl_fault(c, place, "must be a list");
     }
     yyjson_mut_arr_foreach(list, i, count, handler)
     {

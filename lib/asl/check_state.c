@@ -30,7 +30,7 @@ static void check_label(struct asl_check *c, const struct asl_place *place, yyjs
                   strchr("<>{}[]?*\"#%\\^|~`$&,;:/", (char)byte) == NULL;
     }
     if (!is_good) {
-        asl_fault(c, place, "a label has 1 to 40 letters, digits and characters such as - _ .");
+        asl_fault(c, place, "a label must have 1 to 40 letters, digits and characters such as - _ .");
     }
 }
 
@@ -54,12 +54,12 @@ static void check_resource(struct asl_check *c, const struct asl_place *place, y
     struct tt_str text = tt_json_mut_str_of(val);
     ptrdiff_t at = tt_str_find_str(text, TT_STR(marker));
     if (text.len == 0) {
-        asl_fault(c, place, "it has to name what does the task");
+        asl_fault(c, place, "must name the resource that runs the task");
     } else if (tt_str_starts(text, TT_STR("arn:aws:lambda:")) && at >= 0) {
         struct tt_str name = tt_str_skip(text, (size_t)at + sizeof marker - 1);
         ptrdiff_t colon = tt_str_find(name, ':');
         if (colon >= 0 && !is_alias(tt_str_skip(name, (size_t)colon + 1))) {
-            asl_fault(c, place, "the alias of the function is missing or not one");
+            asl_fault(c, place, "the function alias is empty or invalid");
         }
     }
 }
@@ -69,7 +69,7 @@ static void check_branches(struct asl_check *c, const struct asl_place *place, y
     size_t i, count;
     yyjson_mut_val *branch;
     if (yyjson_mut_arr_size(list) == 0) {
-        asl_fault(c, place, "it has to be a list of at least one branch");
+        asl_fault(c, place, "must be a list of at least one branch");
     }
     yyjson_mut_arr_foreach(list, i, count, branch)
     {
@@ -82,7 +82,7 @@ static void check_percent(struct asl_check *c, const struct asl_place *place, yy
 {
     double number;
     if (!tt_json_to_double(val, &number) || !(number >= 0 && number <= 100)) {
-        asl_fault(c, place, "it has to be a number from 0 to 100");
+        asl_fault(c, place, "must be a number from 0 to 100");
     }
 }
 
@@ -91,21 +91,21 @@ void asl_check_language(struct asl_check *c, const struct asl_place *place, yyjs
     if (tt_str_eq_c(tt_json_mut_str_of(val), "JSONata")) {
         asl_unsupported(c, place, "JSONata is not supported: write paths in JSONPath");
     } else if (!tt_str_eq_c(tt_json_mut_str_of(val), "JSONPath")) {
-        asl_fault(c, place, "the language is JSONPath");
+        asl_fault(c, place, "must be \"JSONPath\"");
     }
 }
 
 static void check_string(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_str(val)) {
-        asl_fault(c, place, "it has to be a string");
+        asl_fault(c, place, "must be a string");
     }
 }
 
 static void check_boolean(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_bool(val)) {
-        asl_fault(c, place, "it has to be true or false");
+        asl_fault(c, place, "must be true or false");
     }
 }
 
@@ -113,7 +113,7 @@ static void check_time(struct asl_check *c, const struct asl_place *place, yyjso
 {
     uint64_t ms;
     if (!asl_timestamp(val, &ms)) {
-        asl_fault(c, place, "it has to be a time such as \"2016-03-14T01:59:00Z\"");
+        asl_fault(c, place, "must be a timestamp such as \"2016-03-14T01:59:00Z\"");
     }
 }
 
@@ -161,7 +161,7 @@ static void check_text_path(struct asl_check *c, const struct asl_place *place, 
 static void check_object(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_obj(val)) {
-        asl_fault(c, place, "it has to be an object");
+        asl_fault(c, place, "must be an object");
     }
     asl_check_template(c, place, val);
 }
@@ -176,8 +176,7 @@ static void refuse_distribution(struct asl_check *c, const struct asl_place *pla
 {
     (void)val;
     asl_unsupported(c, place,
-                    "a map takes its items from the input and gives a list: reading, "
-                    "batching and writing them is not supported");
+                    "ItemReader, ItemBatcher and ResultWriter are not supported: a Map state reads items from its input and returns a list");
 }
 
 /* ---- field table ---- */
@@ -264,11 +263,11 @@ static void check_fields(struct asl_check *c, const struct asl_place *place, yyj
             field = is_it && (fields[f].states & type) != 0 ? &fields[f] : NULL;
         }
         if (field == NULL) {
-            asl_fault(c, &here, "a state of this type has no such field");
+            asl_fault(c, &here, "unknown field for this state type");
             continue;
         }
         if (field->not_with != NULL && tt_json_member(state, tt_str_c(field->not_with)) != NULL) {
-            asl_fault(c, &here, "it cannot stand beside %s", field->not_with);
+            asl_fault(c, &here, "cannot be combined with %s", field->not_with);
         }
         if (field->check != NULL) {
             field->check(c, &here, val);
@@ -296,7 +295,7 @@ static void check_silence(struct asl_check *c, const struct asl_place *place, yy
     int64_t silence_s = tt_json_mut_get_i64(state, "HeartbeatSeconds", 0);
     int64_t timeout_s = tt_json_mut_get_i64(state, "TimeoutSeconds", 0);
     if (timeout_s > 0 && silence_s >= timeout_s) {
-        asl_new_fault(c, &here, "it has to be less than TimeoutSeconds");
+        asl_new_fault(c, &here, "must be less than TimeoutSeconds");
     }
 }
 
@@ -320,7 +319,7 @@ static void check_needs(struct asl_check *c, const struct asl_place *place, yyjs
     }
     if (type == WAIT) {
         check_one_of(c, place, state, times,
-                     "it needs one of Seconds, SecondsPath, Timestamp and TimestampPath");
+                     "exactly one of Seconds, SecondsPath, Timestamp and TimestampPath is required");
     }
 }
 
@@ -329,20 +328,20 @@ void asl_check_state(struct asl_check *c, const struct asl_place *place, yyjson_
     yyjson_mut_val *name = tt_json_member(state, TT_STR("Type"));
     unsigned type = type_of(tt_json_mut_str_of(name));
     if (!yyjson_mut_is_obj(state)) {
-        asl_fault(c, place, "a state has to be an object");
+        asl_fault(c, place, "a state must be an object");
         return;
     }
     if (type == 0) {
         struct asl_place here = {.parent = place, .name = TT_STR("Type")};
         asl_fault(c, name != NULL ? &here : place,
-                  "a state has a Type: Pass, Task, Choice, Wait, Succeed, Fail, Parallel or Map");
+                  "Type must be Pass, Task, Choice, Wait, Succeed, Fail, Parallel or Map");
         return;
     }
     check_fields(c, place, state, type);
     yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));
     bool is_end = end != NULL && !yyjson_mut_is_false(end); /* a non-boolean End was already reported */
     if ((type & GOES_ON) != 0 && !is_end && tt_json_member(state, TT_STR("Next")) == NULL) {
-        asl_fault(c, place, "nothing follows: it needs Next or \"End\": true");
+        asl_fault(c, place, "missing transition: set Next or \"End\": true");
     }
     if (type == TASK) {
         check_silence(c, place, state);

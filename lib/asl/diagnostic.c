@@ -235,7 +235,7 @@ static void find_repeated(struct asl_check *c, const struct asl_place *place, yy
                                  .name = tt_json_str_of(key),
                                  .index = members != NULL ? members[i].before : 0};
         if (here.index > 0) {
-            asl_fault(c, &here, "it is there already");
+            asl_fault(c, &here, "duplicate member");
         }
         find_repeated(c, &here, item);
     }

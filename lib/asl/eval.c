@@ -17,7 +17,7 @@ yyjson_mut_val *asl_fail(struct asl_eval *e, const char *error, const char *fmt,
     va_end(args);
     char *cause = text.len > 0 ? tt_arena_strndup(e->arena, text.ptr, text.len) : NULL;
     e->error = tt_str_c(error);
-    e->cause = cause != NULL ? tt_str_c(cause) : TT_STR("the state needs more memory than allowed");
+    e->cause = cause != NULL ? tt_str_c(cause) : TT_STR("the state exceeds the memory limit");
     return NULL;
 }
 
@@ -25,7 +25,7 @@ bool asl_spend(struct asl_eval *e, size_t amount)
 {
     if (amount > e->budget) {
         e->budget = 0;
-        (void)asl_fail(e, ASL_RUNTIME, "The expressions of the state take more steps than allowed");
+        (void)asl_fail(e, ASL_RUNTIME, "The state's expressions exceed the evaluation limit");
         return false;
     }
     e->budget -= amount;
@@ -34,7 +34,7 @@ bool asl_spend(struct asl_eval *e, size_t amount)
 
 yyjson_mut_val *asl_made(struct asl_eval *e, yyjson_mut_val *val)
 {
-    return val != NULL ? val : asl_fail(e, ASL_RUNTIME, "The state needs more memory than allowed");
+    return val != NULL ? val : asl_fail(e, ASL_RUNTIME, "The state exceeds the memory limit");
 }
 
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text)

@@ -35,7 +35,7 @@ static int fail_here(const struct parser *p, const char *what)
 
 static int fail_full(const struct parser *p)
 {
-    return TT_FAIL(p->err, TT_ETOOLARGE, "an expression needs more memory than allowed");
+    return TT_FAIL(p->err, TT_ETOOLARGE, "the expression exceeds the memory limit");
 }
 
 static char peek(const struct parser *p)
@@ -130,7 +130,7 @@ static int parse_string(struct parser *p, bool is_format, struct asl_expression 
             c = ++i < p->rest.len ? p->rest.ptr[i] : '\0';
             if (c == '\0' || strchr("'{}\\", c) == NULL) {
                 return fail_here(p,
-                                 "an escape other than \\' \\{ \\} \\\\ in the text that begins");
+                                 "escape other than \\' \\{ \\} \\\\ in the string that starts");
             }
             if (is_format && (c == '{' || c == '}')) {
                 text[size++] = '\\';
@@ -138,7 +138,7 @@ static int parse_string(struct parser *p, bool is_format, struct asl_expression 
         }
         text[size++] = c;
     }
-    return fail_here(p, "a text without its end");
+    return fail_here(p, "unterminated string");
 }
 
 static int parse_constant(struct parser *p, struct asl_expression *out)
@@ -150,7 +150,7 @@ static int parse_constant(struct parser *p, struct asl_expression *out)
     if (!is_scalar ||
         tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK) {
         return fail_here(p,
-                         "a path, a 'text', a number, true, false, null or a function is missing");
+                         "expected a path, a 'string', a number, true, false, null or a function");
     }
     out->constant = yyjson_mut_doc_get_root(doc);
     p->rest = tt_str_skip(p->rest, size);
@@ -192,7 +192,7 @@ static int parse_arguments(struct parser *p, unsigned depth, struct asl_expressi
             return r;
         }
         if (!asl_function_takes(out->function, out->count, args[out->count]->constant)) {
-            return fail_here(p, "an argument of the wrong type ends");
+            return fail_here(p, "argument of the wrong type ending");
         }
         out->count++;
         skip_space(p);
@@ -200,10 +200,10 @@ static int parse_arguments(struct parser *p, unsigned depth, struct asl_expressi
             p->rest = tt_str_skip(p->rest, 1);
             skip_space(p);
             if (peek(p) == ')') {
-                return fail_here(p, "an argument is missing");
+                return fail_here(p, "expected an argument");
             }
         } else if (peek(p) != ')') {
-            return fail_here(p, "a comma or ) is missing");
+            return fail_here(p, "expected a comma or )");
         }
     }
     p->rest = tt_str_skip(p->rest, 1);
@@ -225,19 +225,19 @@ static int parse_call(struct parser *p, unsigned depth, struct asl_expression *o
     out->origin = ASL_FROM_FUNCTION;
     out->function = asl_function_find(tt_str_head(p->rest, size));
     if (out->function == NULL) {
-        return fail_here(p, "no path and no function of the language");
+        return fail_here(p, "expected a path or an intrinsic function");
     }
     p->rest = tt_str_skip(p->rest, size);
     if (depth > CALL_DEPTH_MAX) {
-        return fail_here(p, "too many functions in one another");
+        return fail_here(p, "function calls are nested too deeply");
     }
     if (peek(p) != '(') {
-        return fail_here(p, "( is missing");
+        return fail_here(p, "expected (");
     }
     p->rest = tt_str_skip(p->rest, 1);
     int r = parse_arguments(p, depth, out);
     if (r == TT_OK && !asl_function_takes_count(out->function, out->count)) {
-        r = fail_here(p, "the wrong number of arguments ends");
+        r = fail_here(p, "wrong number of arguments in the call ending");
     }
     return r;
 }
@@ -257,7 +257,7 @@ int asl_expression_parse(struct tt_arena *arena, struct tt_str text,
         return parse_path(&p, text, out);
     }
     int r = parse_call(&p, 1, out);
-    return r == TT_OK && p.rest.len > 0 ? fail_here(&p, "more than one expression") : r;
+    return r == TT_OK && p.rest.len > 0 ? fail_here(&p, "unexpected text after the expression") : r;
 }
 
 enum asl_origin asl_expression_origin(const struct asl_expression *expression)
@@ -319,7 +319,7 @@ static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_expressio
 {
     yyjson_mut_val *root = root_of(e, x);
     if (root == NULL && x->origin == ASL_FROM_VARIABLE) {
-        return asl_fail(e, ASL_RUNTIME, "There is no variable '$%.*s'", TT_STR_ARG(x->name));
+        return asl_fail(e, ASL_RUNTIME, "The variable '$%.*s' is not defined", TT_STR_ARG(x->name));
     }
     if (!tt_json_path_is_definite(x->path)) {
         return list_of(e, x, root);

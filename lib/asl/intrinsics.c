@@ -64,7 +64,7 @@ static yyjson_mut_val *array_partition(struct asl_eval *e, const struct argument
 {
     int64_t size;
     if (!whole(args->items[1], &size) || size < 1) {
-        return not_whole(e, args, "the size of the parts has to be a whole number above 0");
+        return not_whole(e, args, "the chunk size must be a positive integer");
     }
     yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
     yyjson_mut_val *part = NULL;
@@ -126,7 +126,7 @@ static yyjson_mut_val *array_range(struct asl_eval *e, const struct arguments *a
     int64_t first, last, step;
     if (!whole(args->items[0], &first) || !whole(args->items[1], &last) ||
         !whole(args->items[2], &step) || step == 0) {
-        return not_whole(e, args, "it takes whole numbers and a step other than 0");
+        return not_whole(e, args, "the arguments must be integers and the step nonzero");
     }
     yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
     for (int64_t at = first, i = 0; out != NULL && (step > 0 ? at <= last : at >= last); i++) {
@@ -146,7 +146,7 @@ static yyjson_mut_val *array_get_item(struct asl_eval *e, const struct arguments
 {
     int64_t index;
     if (!whole(args->items[1], &index) || index < 0) {
-        return not_whole(e, args, "the index has to be a whole number from 0");
+        return not_whole(e, args, "the index must be a non-negative integer");
     }
     yyjson_mut_val *item = yyjson_mut_arr_get(args->items[0], (size_t)index);
     return asl_made(e, item != NULL ? tt_json_share(e->doc, item) : yyjson_mut_null(e->doc));
@@ -184,8 +184,7 @@ static yyjson_mut_val *base64_decode(struct asl_eval *e, const struct arguments 
     if (size < 0 || !tt_utf8_valid(tt_str(out, (size_t)size)) ||
         memchr(out, 0, (size_t)size) != NULL) {
         return asl_fail(e, ASL_INTRINSIC,
-                        "States.Base64Decode: no base64 of a text of up to %d "
-                        "characters",
+                        "States.Base64Decode: the argument must be base64-encoded text of at most %d characters",
                         (int)ENCODED_MAX);
     }
     return asl_string(e, tt_str(out, (size_t)size));
@@ -289,11 +288,11 @@ static yyjson_mut_val *format(struct asl_eval *e, const struct arguments *args)
         }
     }
     if (next != args->count) {
-        return asl_fail(e, ASL_INTRINSIC, "States.Format: %zu places in the text, %zu arguments",
+        return asl_fail(e, ASL_INTRINSIC, "States.Format: the template has %zu placeholders but %zu arguments",
                         next - 1, args->count - 1);
     }
     if (!tt_buf_ok(&out) || !asl_spend(e, out.len)) {
-        return asl_fail(e, ASL_INTRINSIC, "States.Format: the text is too long");
+        return asl_fail(e, ASL_INTRINSIC, "States.Format: the result is too long");
     }
     return asl_string(e, tt_buf_view(&out));
 }
@@ -323,7 +322,7 @@ static yyjson_mut_val *json_to_string(struct asl_eval *e, const struct arguments
     tt_buf_init(&out, FORMATTED_MAX);
     tt_json_mut_write(&out, args->items[0]);
     if (!tt_buf_ok(&out) || !asl_spend(e, out.len)) {
-        return asl_fail(e, ASL_INTRINSIC, "States.JsonToString: the text is too long");
+        return asl_fail(e, ASL_INTRINSIC, "States.JsonToString: the result is too long");
     }
     return asl_string(e, tt_buf_view(&out));
 }
@@ -331,7 +330,7 @@ static yyjson_mut_val *json_to_string(struct asl_eval *e, const struct arguments
 static yyjson_mut_val *json_merge(struct asl_eval *e, const struct arguments *args)
 {
     if (yyjson_mut_is_true(args->items[2])) {
-        return asl_fail(e, ASL_INTRINSIC, "States.JsonMerge: only shallow merging (false) exists");
+        return asl_fail(e, ASL_INTRINSIC, "States.JsonMerge: only shallow merging (false) is supported");
     }
     yyjson_mut_val *out = asl_made(e, yyjson_mut_obj(e->doc));
     for (size_t from = 0; from < 2 && out != NULL; from++) {
@@ -357,7 +356,7 @@ static yyjson_mut_val *math_random(struct asl_eval *e, const struct arguments *a
     struct tt_rng *rng = e->rng;
     if (!tt_json_mut_to_i64(args->items[0], &first) || !tt_json_mut_to_i64(args->items[1], &end) ||
         first >= end) {
-        return not_whole(e, args, "it takes two whole numbers, the smaller one first");
+        return not_whole(e, args, "the arguments must be two integers, the smaller one first");
     }
     if (args->count > 2 && whole(args->items[2], &seed)) {
         tt_rng_seed(&seeded, (uint64_t)seed);
@@ -484,7 +483,7 @@ yyjson_mut_val *asl_function_call(struct asl_eval *e, const struct asl_function 
     const struct arguments arguments = {args, count, function};
     for (size_t i = 0; i < count; i++) {
         if (!asl_function_takes(function, i, args[i])) {
-            return asl_fail(e, ASL_INTRINSIC, "%s: argument %zu has to be %s", function->name,
+            return asl_fail(e, ASL_INTRINSIC, "%s: argument %zu must be %s", function->name,
                             i + 1, type_of(function, i));
         }
     }

@@ -163,7 +163,7 @@ static bool begin_item(struct asl_execution *x, struct asl_thread *t, struct asl
     yyjson_mut_val *item = t->fan.item;
     yyjson_mut_val *input = item;
     if (item == NULL) {
-        return asl_fail(e, ASL_RUNTIME, "The items of the map are not what they were") != NULL;
+        return asl_fail(e, ASL_RUNTIME, "The items of the Map state changed during the execution") != NULL;
     }
     selector = selector != NULL ? selector : tt_json_member(t->state, TT_STR("Parameters"));
     if (selector != NULL) {

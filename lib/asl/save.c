@@ -134,7 +134,7 @@ int asl_save(struct asl_execution *x, struct tt_str *ret, struct tt_err *err)
     tt_json_object_end(&w);
     char *copy = tt_buf_ok(&buf) ? tt_arena_strndup(x->arena, buf.ptr, buf.len) : NULL;
     if (copy == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the execution holds more than %zu bytes",
+        return TT_FAIL(err, TT_ETOOLARGE, "the execution state exceeds %zu bytes",
                        x->run->limits->state_size_max);
     }
     *ret = tt_str(copy, buf.len);
@@ -290,14 +290,14 @@ int asl_load(struct asl_execution *x, struct tt_str state, struct tt_err *err)
         r = asl_read_input(x, err);
     }
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "the state of an execution");
+        return TT_WRAP(err, r, "load the execution state");
     }
     x->start_ms = number(saved, "start");
     x->deadline_ms = number(saved, "deadline");
     x->event_count = number(saved, "events");
     x->task_count = number(saved, "tasks");
     if (x->input == NULL || !read_threads(x, tt_json_member(saved, TT_STR("threads")))) {
-        return TT_FAIL(err, TT_ECORRUPT, "the state of an execution does not fit its definition");
+        return TT_FAIL(err, TT_ECORRUPT, "the execution state does not match its definition");
     }
     return TT_OK;
 }

@@ -49,7 +49,7 @@ static struct tt_str text_of(struct asl_eval *e, const struct asl_thread *t, con
     e->field = tt_str_c(path_field);
     yyjson_mut_val *val = asl_evaluate(e, path);
     if (val != NULL && !yyjson_mut_is_str(val)) {
-        (void)asl_fail(e, ASL_RUNTIME, "The %s field has to lead to a string: %.*s", path_field,
+        (void)asl_fail(e, ASL_RUNTIME, "The %s field must resolve to a string: %.*s", path_field,
                        TT_STR_ARG(path));
     }
     return tt_json_mut_str_of(val);

@@ -143,7 +143,7 @@ static int take_signal(struct asl_execution *x, const struct tt_asl_signal *sign
     if (own.kind != TT_ASL_TIME) {
         struct asl_thread *t = find_task(x->root, &own);
         return t != NULL ? asl_task_signal(x, t, &own, err)
-                         : TT_FAIL(err, TT_ENOTFOUND, "nobody waits for this task any more");
+                         : TT_FAIL(err, TT_ENOTFOUND, "the execution is no longer waiting for this task");
     }
     if (x->deadline_ms > 0 && x->deadline_ms <= x->run->moment.now_ms) {
         cancel_tasks(x, x->root);
@@ -193,7 +193,7 @@ static int conclude(struct asl_execution *x, struct tt_asl_outcome *ret, struct 
     struct tt_asl_outcome out = {.state = TT_STR("")};
     save(x, &out);
     if (x->is_full) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a step of the execution needs more memory than allowed");
+        return TT_FAIL(err, TT_ETOOLARGE, "the execution step exceeds the memory limit");
     }
     out.status = x->status;
     out.output = x->status == TT_ASL_SUCCEEDED ? x->root->input : NULL;
@@ -217,7 +217,7 @@ static int begin(struct asl_execution *x, const struct tt_asl_run *run, struct t
     *x = (struct asl_execution){
         .run = run, .arena = run->arena, .doc = tt_json_new(run->arena), .begin = run->begin};
     tt_rng_seed(&x->rng, run->moment.seed);
-    return x->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no memory for an execution");
+    return x->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
 }
 
 int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struct tt_err *err)
@@ -230,7 +230,7 @@ int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struc
     }
     struct asl_eval e = {.arena = run->arena, .doc = x.doc};
     if (!asl_fits(&x, &e, x.input)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the input has more than %zu bytes or too many levels",
+        return TT_FAIL(err, TT_ETOOLARGE, "the input exceeds %zu bytes or is nested too deeply",
                        run->limits->payload_size_max);
     }
     int64_t timeout_s = tt_json_mut_get_i64(run->machine->root, "TimeoutSeconds", 0);
@@ -239,7 +239,7 @@ int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struc
     x.root = asl_thread_new(&x, NULL, 0);
     yyjson_mut_val *details = asl_details(&x);
     if (x.root == NULL || details == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no memory for an execution");
+        return TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
     }
     asl_put(&x, details, "input", x.input);
     asl_put_str(&x, details, "roleArn", x.begin.role);

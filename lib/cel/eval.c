@@ -28,7 +28,7 @@ int cel_no_overload(struct cel_run *run)
 int cel_full(struct cel_run *run)
 {
     tt_err_init(&run->err);
-    return TT_FAIL(&run->err, TT_ETOOLARGE, "the expression needs too much memory");
+    return TT_FAIL(&run->err, TT_ETOOLARGE, "the expression exceeds the memory limit");
 }
 
 int cel_spend(struct cel_run *run, uint64_t steps)
@@ -546,7 +546,7 @@ int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *given,
     struct cel_run run = {.arena = given->arena, .work = given->work};
     run.slots = tt_arena_alloc(given->arena, (cel->slot_count + 1) * sizeof *run.slots);
     if (run.slots == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the expression needs too much memory");
+        return TT_FAIL(err, TT_ETOOLARGE, "the expression exceeds the memory limit");
     }
     memset(run.slots, 0, (cel->slot_count + 1) * sizeof *run.slots);
     if (cel->given_count > 0) {

@@ -46,7 +46,7 @@ static int fn_int(struct cel_run *run, const struct tt_cel_value *args, size_t c
         return TT_OK;
     }
     if (of->type == TT_CEL_STRING) {
-        return tt_str_to_i64(of->text, &ret->i) ? TT_OK : cel_fail(run, "string is no int");
+        return tt_str_to_i64(of->text, &ret->i) ? TT_OK : cel_fail(run, "cannot convert the string to int");
     }
     if (of->type == TT_CEL_UINT && of->u > INT64_MAX) {
         return cel_fail(run, "integer overflow");
@@ -68,7 +68,7 @@ static int fn_uint(struct cel_run *run, const struct tt_cel_value *args, size_t 
         return TT_OK;
     }
     if (of->type == TT_CEL_STRING) {
-        return tt_str_to_u64(of->text, &ret->u) ? TT_OK : cel_fail(run, "string is no uint");
+        return tt_str_to_u64(of->text, &ret->u) ? TT_OK : cel_fail(run, "cannot convert the string to uint");
     }
     if (of->type == TT_CEL_INT && of->i < 0) {
         return cel_fail(run, "unsigned integer overflow");
@@ -89,7 +89,7 @@ static int fn_double(struct cel_run *run, const struct tt_cel_value *args, size_
         ret->d = strtod(text, &end);
         return of->text.len > 0 && end == text + of->text.len
                    ? TT_OK
-                   : cel_fail(run, "string is no double");
+                   : cel_fail(run, "cannot convert the string to double");
     }
     ret->d = of->type == TT_CEL_INT    ? (double)of->i
              : of->type == TT_CEL_UINT ? (double)of->u

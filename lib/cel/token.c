@@ -147,7 +147,7 @@ static int unescape(struct cel_reader *reader, struct tt_str body, bool is_bytes
         size_t made = 0;
         size_t read = read_escape(tt_str_skip(body, i + 1), is_bytes, out + size, &made);
         if (read == 0) {
-            return refuse(reader, "Syntax error: unknown escape in a string");
+            return refuse(reader, "Syntax error: invalid escape sequence in a string");
         }
         size += made;
         i += read + 1;
@@ -165,13 +165,13 @@ static int read_text(struct cel_reader *reader, const struct quote *quote, size_
     while (i < rest.len && !tt_str_starts(tt_str_skip(rest, i), quote->mark)) {
         bool is_escape = rest.ptr[i] == '\\' && !quote->is_raw;
         if (rest.ptr[i] == '\n' && quote->mark.len == 1) {
-            return refuse(reader, "Syntax error: a string ends in its line");
+            return refuse(reader, "Syntax error: newline in a single-line string");
         }
         has_escape = has_escape || is_escape;
         i += is_escape ? 2 : 1;
     }
     if (i >= rest.len) {
-        return refuse(reader, "Syntax error: a string has no end");
+        return refuse(reader, "Syntax error: unterminated string");
     }
     reader->at += prefix_size + i + quote->mark.len;
     ret->kind = quote->is_bytes ? CEL_TOKEN_BYTES : CEL_TOKEN_STRING;

@@ -369,7 +369,7 @@ static int start_curl(struct tt_web_client *client, struct tt_err *err)
     CURLcode started = curl->global_init(CURL_GLOBAL_DEFAULT); /* reference-counted and thread-safe */
     CURLM *multi = started == CURLE_OK ? curl->multi_init() : NULL;
     if (multi == NULL) {
-        return TT_FAIL(err, TT_EINTERNAL, "libcurl does not start: %s",
+        return TT_FAIL(err, TT_EINTERNAL, "cannot initialize libcurl: %s",
                        curl->easy_strerror(started));
     }
     (void)curl->multi_setopt(multi, CURLMOPT_SOCKETFUNCTION, watch); /* these options cannot fail */
@@ -434,7 +434,7 @@ static size_t on_body(char *bytes, size_t one, size_t size, void *ctx)
     }
     tt_buf_append(&call->body, bytes, size);
     if (!tt_buf_ok(&call->body)) {
-        refuse(call, TT_ETOOLARGE, "the answer is larger than allowed");
+        refuse(call, TT_ETOOLARGE, "the response exceeds the size limit");
         return 0;
     }
     return size;
@@ -447,7 +447,7 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *ctx)
     (void)one;
     call->headers_size += size;
     if (call->headers_size > HEADERS_SIZE_MAX) {
-        refuse(call, TT_ETOOLARGE, "the answer's headers are larger than allowed");
+        refuse(call, TT_ETOOLARGE, "the response headers exceed the size limit");
         return 0;
     }
     return size;
@@ -460,7 +460,7 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
     struct tt_web_call *call = ctx;
     (void)purpose;
     if (tt_address_is_metadata(&address->addr)) {
-        refuse(call, TT_EFORBIDDEN, "link-local and metadata addresses are never called");
+        refuse(call, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
         return CURL_SOCKET_BAD;
     }
     return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
@@ -519,7 +519,7 @@ static int add_header(struct tt_web_call *call, struct tt_str name, struct tt_st
                       struct tt_err *err)
 {
     if (!is_token(name) || !is_printable(value)) {
-        return TT_FAIL(err, TT_EINVALID, "the header %.*s has characters that headers cannot have",
+        return TT_FAIL(err, TT_EINVALID, "the header %.*s contains invalid characters",
                        TT_STR_ARG(tt_str_head(name, 64)));
     }
     /* curl omits a header that ends in a colon, and sends one that ends in a semicolon with an
@@ -562,7 +562,7 @@ static int set_text(struct tt_web_call *call, CURLoption option, struct tt_str t
                     struct tt_err *err)
 {
     if (!is_printable(text)) {
-        return TT_FAIL(err, TT_EINVALID, "the credentials have control characters");
+        return TT_FAIL(err, TT_EINVALID, "the credentials contain control characters");
     }
     char *copy = tt_str_xdup(text);
     CURLcode r = call->client->curl.easy_setopt(call->easy, option, copy);
@@ -650,7 +650,7 @@ static int set_method(struct tt_web_call *call, const struct tt_web_request *req
     struct tt_str method = request->method;
     char text[METHOD_SIZE_MAX + 1];
     if (method.len > METHOD_SIZE_MAX || !is_token(method)) {
-        return TT_FAIL(err, TT_EINVALID, "this is no HTTP method");
+        return TT_FAIL(err, TT_EINVALID, "invalid HTTP method");
     }
     bool is_head = tt_str_eq_c(method, "HEAD");
     call->is_safe = is_head || tt_str_eq_c(method, "GET");
@@ -694,7 +694,7 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     TT_ASSERT(request->done != NULL && size_max <= ANSWER_SIZE_LIMIT);
     TT_ASSERT(client->limits.answers_size_max == 0 || size_max <= client->limits.answers_size_max);
     if (client->call_count == client->limits.calls_max) {
-        return TT_FAIL(err, TT_EBUSY, "too many requests at a time");
+        return TT_FAIL(err, TT_EBUSY, "too many concurrent requests");
     }
     int r = client->multi != NULL ? TT_OK : start_curl(client, err);
     if (r != TT_OK) {
@@ -741,7 +741,7 @@ static void on_cancelled(struct tt_msg *msg)
 {
     struct tt_web_call *call = TT_CONTAINER_OF(msg, struct tt_web_call, cancelled);
     struct tt_web_end end = {.code = TT_ECANCELED,
-                             .message = "cancelled before there was an answer"};
+                             .message = "cancelled before a response arrived"};
     say(call, &end);
 }
 

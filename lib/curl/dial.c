@@ -36,7 +36,7 @@ static void connected(uv_connect_t *connect, int status)
 static int connect_to(struct tt_dial *dial, const struct sockaddr *address, struct tt_err *err)
 {
     if (tt_address_is_metadata(address)) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "link-local and metadata addresses are never called");
+        return TT_FAIL(err, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
     }
     dial->connect.data = dial;
     int r = uv_tcp_connect(&dial->connect, dial->request.socket, address, connected);
@@ -50,7 +50,7 @@ static void resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *fou
     tt_err_init(&err);
     int r = TT_OK;
     if (status < 0) {
-        r = TT_FAIL_UV(&err, status, "cannot find its address");
+        r = TT_FAIL_UV(&err, status, "cannot resolve the host name");
     } else if (!dial->is_cancelled) {
         r = connect_to(dial, found->ai_addr, &err);
     }
@@ -96,7 +96,7 @@ static int begin(struct tt_dial *dial, struct tt_loop *loop, struct tt_err *err)
     }
     dial->resolve.data = dial;
     int r = uv_getaddrinfo(tt_loop_uv(loop), &dial->resolve, resolved, host, port, &hints);
-    return r < 0 ? TT_FAIL_UV(err, r, "cannot find its address") : TT_OK;
+    return r < 0 ? TT_FAIL_UV(err, r, "cannot resolve the host name") : TT_OK;
 }
 
 int tt_dial_start(struct tt_loop *loop, const struct tt_dial_request *request,

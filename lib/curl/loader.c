@@ -19,10 +19,10 @@ int curl_open(struct curl *ret_curl, struct tt_err *err)
     struct curl curl;
     void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "requests need the package libcurl4: %s", dlerror());
+        return TT_FAIL(err, TT_EUNAVAILABLE, "outbound requests require the libcurl4 package: %s", dlerror());
     }
     _Static_assert(sizeof curl == sizeof functions / sizeof functions[0] * sizeof(void *),
-                   "it holds the functions, and nothing else");
+                   "struct curl must contain only the function pointers");
     for (size_t i = 0; i < sizeof functions / sizeof functions[0]; i++) {
         void *function = dlsym(library, functions[i].name);
         if (function == NULL) {

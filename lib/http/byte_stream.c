@@ -62,7 +62,7 @@ static void tls_closed(void *ctx, struct tt_tls_stream *stream, const struct tt_
     struct tt_err wrong;
     tt_err_init(&wrong);
     if (tls->has_wrong_alpn) {
-        (void)TT_FAIL(&wrong, TT_EPROTO, "the peer does not speak %s", tls->alpn);
+        (void)TT_FAIL(&wrong, TT_EPROTO, "the peer does not support %s", tls->alpn);
         err = &wrong;
     }
     tls->events.closed(tls->ctx, err);

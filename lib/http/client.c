@@ -167,7 +167,7 @@ static void scan_deadlines(struct tt_list *calls, uint64_t now_ms, uint64_t *nex
         struct tt_http_call *call = TT_CONTAINER_OF(node, struct tt_http_call, link);
         node = node->next;
         if (call->deadline_ms <= now_ms) {
-            end_with(call, TT_ETIMEOUT, "no complete answer in time");
+            end_with(call, TT_ETIMEOUT, "timed out waiting for the response");
         } else {
             *next_ms = tt_u64_min(*next_ms, call->deadline_ms);
         }
@@ -259,7 +259,7 @@ int tt_http_client_new(const struct tt_http_client_config *config,
                        struct tt_http_client **ret_client, struct tt_err *err)
 {
     if ((config->host != NULL) == (config->unix_path != NULL) || (config->tls && !config->host)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "an HTTP client needs a host or a unix socket");
+        return TT_FAIL(err, TT_EBADREQUEST, "an HTTP client requires either a host or a Unix socket");
     }
     struct tt_http_client *client = TT_NEW(struct tt_http_client);
     client->config = *config;
@@ -358,7 +358,7 @@ int tt_http_call_start(struct tt_http_client *client, struct tt_http_call *call,
     }
     struct http_client_conn *conn = conn_with_room(client);
     if (!conn && client->waiting_count >= client->config.calls_waiting_max) {
-        return TT_FAIL(err, TT_EBUSY, "%u calls to %s wait already", client->waiting_count,
+        return TT_FAIL(err, TT_EBUSY, "%u calls to %s are already waiting", client->waiting_count,
                        client->authority);
     }
     int r = conn ? 0 : grow_pool(client, err);

@@ -96,7 +96,7 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     if (!tt_buf_ok(&call->answer)) {
         struct tt_err err;
         tt_err_init(&err);
-        (void)TT_FAIL(&err, TT_ETOOLARGE, "the answer is larger than %zu bytes",
+        (void)TT_FAIL(&err, TT_ETOOLARGE, "the response exceeds %zu bytes",
                       call->answer.size_max);
         http_client_conn_detach(call);
         http_client_end_call(call, &err);
@@ -154,7 +154,7 @@ static void end_closed_stream(struct tt_http_call *call, uint32_t error_code)
     if (call->end_seen) {
         http_client_end_call(call, NULL);
     } else if (error_code == NGHTTP2_REFUSED_STREAM) {
-        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the peer refused the request unprocessed");
+        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the peer refused the stream without processing the request");
         http_client_end_call(call, &err);
     } else {
         (void)TT_FAIL(&err, TT_ECLOSED, "the stream was reset: %s",
@@ -406,7 +406,7 @@ static void end_call_of_gone(struct tt_http_call *call, const struct http_client
     } else if (call->is_sent) {
         (void)TT_FAIL(&end, TT_ECLOSED, "connection to %s lost%s%s", peer, err ? ": " : "", why);
     } else {
-        (void)TT_FAIL(&end, TT_EUNAVAILABLE, "connection to %s lost before the request left%s%s",
+        (void)TT_FAIL(&end, TT_EUNAVAILABLE, "connection to %s lost before the request was sent%s%s",
                       peer, err ? ": " : "", why);
     }
     http_client_end_call(call, &end);
@@ -518,7 +518,7 @@ void http_client_conn_tick(struct http_client_conn *conn, uint64_t now_ms)
         conn->is_leaving = true;
         http_client_conn_dirty(conn);
     } else if (conn->ping_ms != 0 && now_ms - conn->ping_ms >= config->keepalive_timeout_ms) {
-        http_client_conn_doom(conn, TT_ETIMEOUT, "the peer does not answer pings");
+        http_client_conn_doom(conn, TT_ETIMEOUT, "the peer does not respond to pings");
     } else if (conn->ping_ms == 0 && now_ms - conn->heard_ms >= config->keepalive_ms) {
         conn->ping_ms = now_ms;
         (void)nghttp2_submit_ping(conn->session, NGHTTP2_FLAG_NONE, NULL);

@@ -169,8 +169,7 @@ static void reject_body(struct tt_http_exchange *ex)
 {
     bool is_stranger = ex->conn->account->share == &ex->server->unknown;
     http_request_reject(ex, 413,
-                        is_stranger ? "the request's body is too large for a client that showed "
-                                      "neither a certificate nor a token that counts"
+                        is_stranger ? "the request body is too large for a client without a certificate or a valid token"
                                     : "the request's body is too large");
 }
 
@@ -249,11 +248,11 @@ void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes)
         return;
     }
     if (account->body_bytes + bytes.len > limits->body_bytes_per_client_max) {
-        http_request_reject(ex, 429, "too many request bytes of this client are in flight");
+        http_request_reject(ex, 429, "too many request bytes in flight for this client");
         return;
     }
     if (share->body_bytes + bytes.len > share->body_bytes_max) {
-        http_request_reject(ex, 429, "too many request bytes of all clients are in flight");
+        http_request_reject(ex, 429, "too many request bytes in flight across all clients");
         return;
     }
     grow_body(ex, bytes.len);
@@ -272,11 +271,11 @@ void http_request_complete(struct tt_http_exchange *ex)
     struct tt_http_server *server = ex->server;
     struct http_account *account = ex->conn->account;
     if (account->out_bytes >= server->limits.response_bytes_per_client_max) {
-        http_request_reject(ex, 429, "too much that this client asked for was not read yet");
+        http_request_reject(ex, 429, "too much response data is waiting for this client to read");
         return;
     }
     if (account->requests >= server->limits.requests_per_client_max) {
-        http_request_reject(ex, 429, "too many requests of this client are in flight");
+        http_request_reject(ex, 429, "too many requests in flight for this client");
         return;
     }
     if (ex->body_len > 0) {

@@ -59,7 +59,7 @@ static void refused(struct tt_http_tunnel *tunnel)
     if (reason.len > 0 && status >= 300) {
         (void)TT_FAIL(&tunnel->err, code_of(status), "%.*s", TT_STR_ARG(reason));
     } else {
-        (void)TT_FAIL(&tunnel->err, code_of(status), "the upgrade was answered with status %d",
+        (void)TT_FAIL(&tunnel->err, code_of(status), "the upgrade was rejected with status %d",
                       status);
     }
     tt_http_tunnel_close(tunnel);
@@ -149,7 +149,7 @@ static void stream_closed(void *ctx, const struct tt_err *err)
     if (tunnel->err.code != TT_OK) {
         err = &tunnel->err;
     } else if (!err && !tunnel->is_open && !tunnel->is_closing) {
-        (void)TT_FAIL(&tunnel->err, TT_ECLOSED, "the connection ended without an answer");
+        (void)TT_FAIL(&tunnel->err, TT_ECLOSED, "the connection closed without a response");
         err = &tunnel->err;
     }
     tunnel->events.closed(tunnel->ctx, err);

@@ -40,7 +40,7 @@ static void grpc_done(struct tt_grpc_call *grpc, const struct tt_err *err)
                                    call->memory_size_max > 0 ? call->memory_size_max : ARENA_MAX);
         call->reply = tt_unary_decode(call->reply_type, grpc->reply, call->arena);
         if (call->reply == NULL) {
-            (void)TT_FAIL(&own, TT_EPROTO, "%s: the answer is no %s", grpc->path,
+            (void)TT_FAIL(&own, TT_EPROTO, "%s: the response is not a valid %s", grpc->path,
                           call->reply_type->name);
             err = &own;
         }
@@ -56,7 +56,7 @@ int tt_unary_start(struct tt_http_client *client, struct tt_unary *call, const c
     size_t size = protobuf_c_message_get_packed_size(request);
     char *out = tt_buf_reserve(&bytes, size);
     if (out == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "%s: a request of %zu bytes", path, size);
+        return TT_FAIL(err, TT_ETOOLARGE, "%s: the request is too large (%zu bytes)", path, size);
     }
     bytes.len = protobuf_c_message_pack(request, (uint8_t *)out);
     TT_ASSERT(bytes.len == size);

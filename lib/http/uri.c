@@ -170,7 +170,7 @@ int tt_uri_path_split(struct tt_str path, struct tt_arena *arena, struct tt_uri_
     ret_path->count = 0;
     ret_path->trailing_slash = false;
     if (path.len == 0 || path.ptr[0] != '/') {
-        return TT_FAIL(err, TT_EBADREQUEST, "a path begins with /");
+        return TT_FAIL(err, TT_EBADREQUEST, "the path must start with /");
     }
     path = tt_str_skip(path, 1);
     struct tt_str part;
@@ -184,7 +184,7 @@ int tt_uri_path_split(struct tt_str path, struct tt_arena *arena, struct tt_uri_
             return r;
         }
         if (!segment_ok(*segment)) {
-            return TT_FAIL(err, TT_EBADREQUEST, "empty, dot or slash path segment");
+            return TT_FAIL(err, TT_EBADREQUEST, "a path segment is empty, is . or .., or contains a slash");
         }
         ret_path->count++;
         ret_path->trailing_slash = path.ptr != NULL && path.len == 0;

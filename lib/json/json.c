@@ -114,7 +114,7 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
         return TT_FAIL(err, TT_EBADREQUEST, "the body is empty");
     }
     if (text.len > size_max) {
-        return TT_FAIL(err, TT_ETOOLARGE, "%zu bytes of JSON exceed %zu", text.len, size_max);
+        return TT_FAIL(err, TT_ETOOLARGE, "the JSON size of %zu bytes exceeds the limit of %zu", text.len, size_max);
     }
     if (count_openings(text) > TT_JSON_DEPTH_MAX && !depth_ok(text)) {
         return TT_FAIL(err, TT_EBADREQUEST, "JSON is nested deeper than %d levels",
@@ -131,7 +131,7 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
     yyjson_doc *doc = yyjson_read_opts(bytes.out, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc, &why);
     if (doc == NULL) {
         if (why.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION) {
-            return TT_FAIL(err, TT_ETOOLARGE, "JSON needs more memory than one request may use");
+            return TT_FAIL(err, TT_ETOOLARGE, "the JSON exceeds the per-request memory limit");
         }
         return TT_FAIL(err, TT_EBADREQUEST, "invalid JSON at byte %zu: %s", why.pos, why.msg);
     }
@@ -157,7 +157,7 @@ static int thaw_value(struct thaw *t, yyjson_val *val, const struct tt_field_pat
 
 static int thaw_full(struct thaw *t)
 {
-    return TT_FAIL(t->err, TT_ETOOLARGE, "JSON needs more memory than one request may use");
+    return TT_FAIL(t->err, TT_ETOOLARGE, "the JSON exceeds the per-request memory limit");
 }
 
 static struct tt_str ikey(yyjson_val *key)

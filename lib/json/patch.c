@@ -34,7 +34,7 @@ static int merge(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *pa
 
 static int no_memory(struct tt_err *err)
 {
-    return TT_FAIL(err, TT_ETOOLARGE, "the patch needs more memory than one request may use");
+    return TT_FAIL(err, TT_ETOOLARGE, "the patch exceeds the per-request memory limit");
 }
 
 /* An index of the target's members by name. Linear lookups would take seconds if both target and
@@ -228,13 +228,13 @@ static int descend(struct patching *p, struct place *place, struct tt_str part, 
     if (yyjson_mut_is_obj(parent)) {
         p->steps += yyjson_mut_obj_size(parent);
         if (!unescape(p, part, &place->name)) {
-            return op_fail(p, TT_EBADREQUEST, path, "has a bad escape");
+            return op_fail(p, TT_EBADREQUEST, path, "has an invalid escape");
         }
         place->val = tt_json_member(parent, place->name);
     } else if (yyjson_mut_is_arr(parent)) {
         size_t count = yyjson_mut_arr_size(parent);
         if (!parse_index(part, count, &place->at)) {
-            return op_fail(p, TT_EINVALID, path, "is no index of that array");
+            return op_fail(p, TT_EINVALID, path, "is not a valid index of that array");
         }
         p->steps += place->at;
         place->val = place->at < count ? yyjson_mut_arr_get(parent, place->at) : NULL;
@@ -325,7 +325,7 @@ static int copy_for(struct patching *p, const struct place *place, yyjson_mut_va
         return TT_FAIL(p->err, TT_ETOOLARGE, "the result of the JSON patch is too large");
     }
     if (place->depth + deepest > TT_JSON_DEPTH_MAX) {
-        return op_fail(p, TT_EINVALID, path, "the result would be nested too deep");
+        return op_fail(p, TT_EINVALID, path, "the result would be nested too deeply");
     }
     *ret = tt_json_copy(p->doc, val);
     return *ret != NULL ? TT_OK : no_memory(p->err);
@@ -406,7 +406,7 @@ static int run_op(struct patching *p, yyjson_mut_val *op)
     yyjson_mut_val *val = yyjson_mut_obj_get(op, "value");
     bool move = tt_str_eq(name, TT_STR("move")), copy = tt_str_eq(name, TT_STR("copy"));
     if (path.ptr == NULL || ((move || copy) && from.ptr == NULL)) {
-        return TT_FAIL(p->err, TT_EBADREQUEST, "JSON patch operation %zu: needs op, path%s",
+        return TT_FAIL(p->err, TT_EBADREQUEST, "JSON patch operation %zu: requires op, path%s",
                        p->index, move || copy ? " and from" : "");
     }
     if (tt_str_eq(name, TT_STR("add"))) {
@@ -424,7 +424,7 @@ static int run_op(struct patching *p, yyjson_mut_val *op)
     if (move || copy) {
         return op_copy(p, path, from, move);
     }
-    return TT_FAIL(p->err, TT_EBADREQUEST, "JSON patch operation %zu: \"%.*s\" is no operation",
+    return TT_FAIL(p->err, TT_EBADREQUEST, "JSON patch operation %zu: unknown op \"%.*s\"",
                    p->index, TT_STR_ARG(tt_str_head(name, 40)));
 }
 
@@ -435,10 +435,10 @@ int tt_json_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *p
     size_t n;
     yyjson_mut_val *op;
     if (!yyjson_mut_is_arr(patch)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a JSON patch is an array of operations");
+        return TT_FAIL(err, TT_EBADREQUEST, "a JSON patch must be an array of operations");
     }
     if (yyjson_mut_arr_size(patch) > TT_JSON_PATCH_OPS_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a JSON patch has at most %d operations",
+        return TT_FAIL(err, TT_ETOOLARGE, "a JSON patch must have at most %d operations",
                        (int)TT_JSON_PATCH_OPS_MAX);
     }
     yyjson_mut_arr_foreach(patch, p.index, n, op)

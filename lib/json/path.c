@@ -66,7 +66,7 @@ static void *make(struct parser *p, size_t size, int *ret_code)
 {
     void *made = tt_arena_alloc(p->arena, size);
     if (made == NULL) {
-        *ret_code = TT_FAIL(p->err, TT_ETOOLARGE, "a path needs more memory than it may use");
+        *ret_code = TT_FAIL(p->err, TT_ETOOLARGE, "the path exceeds the memory limit");
         return NULL;
     }
     *ret_code = TT_OK;
@@ -120,7 +120,7 @@ static int parse_quoted(struct parser *p, struct tt_str *ret)
         }
         out[size++] = c;
     }
-    return fail_here(p, "a quote without its end");
+    return fail_here(p, "unterminated string");
 }
 
 static bool parse_number(struct parser *p, int64_t *ret)
@@ -141,7 +141,7 @@ static int parse_index(struct parser *p, struct step *step)
     step->kind = STEP_INDEX;
     skip_space(p);
     if (!take(p, ":")) {
-        return has_first ? TT_OK : fail_here(p, "an index, a quoted name, * or ?() is missing");
+        return has_first ? TT_OK : fail_here(p, "expected an index, a quoted name, * or ?()");
     }
     step->kind = STEP_SLICE;
     step->index = has_first ? step->index : 0;
@@ -152,7 +152,7 @@ static int parse_index(struct parser *p, struct step *step)
     }
     skip_space(p);
     if (take(p, ":") && (!parse_number(p, &step->stride) || step->stride < 1)) {
-        return fail_here(p, "a stride above 0 is missing");
+        return fail_here(p, "expected a positive stride");
     }
     return TT_OK;
 }
@@ -174,7 +174,7 @@ static int parse_selector(struct parser *p, struct step *step)
     step->kind = STEP_FILTER;
     skip_space(p);
     if (peek(p) != '(') {
-        return fail_here(p, "( is missing");
+        return fail_here(p, "expected (");
     }
     return parse_filter(p, &step->filter);
 }
@@ -193,7 +193,7 @@ static int parse_brackets(struct parser *p, struct step *first)
             return TT_OK;
         }
         if (!take(p, ",")) {
-            return fail_here(p, "] is missing");
+            return fail_here(p, "expected ]");
         }
         step->also = make(p, sizeof *step, &r);
         if (step->also == NULL) {
@@ -218,7 +218,7 @@ static int parse_name(struct parser *p, struct tt_str *ret)
         out[size++] = p->rest.ptr[at++];
     }
     if (size == 0) {
-        return fail_here(p, "a name is missing");
+        return fail_here(p, "expected a name");
     }
     *ret = tt_str(out, size);
     p->rest = tt_str_skip(p->rest, at);
@@ -233,7 +233,7 @@ static int parse_step(struct parser *p, struct step *step)
         return parse_brackets(p, step);
     }
     if (!is_dotted) {
-        return fail_here(p, "a dot or [ is missing");
+        return fail_here(p, "expected a dot or [");
     }
     if (take(p, "*")) {
         step->kind = STEP_ALL;
@@ -284,13 +284,13 @@ static int parse_constant(struct parser *p, struct operand *ret)
         struct tt_str text = tt_str_head(p->rest, size);
         if (size == 0 ||
             tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK) {
-            return fail_here(p, "a path or a constant is missing");
+            return fail_here(p, "expected a path or a constant");
         }
         p->rest = tt_str_skip(p->rest, size);
         ret->constant = yyjson_mut_doc_get_root(doc);
     }
     if (r == TT_OK && ret->constant == NULL) {
-        r = TT_FAIL(p->err, TT_ETOOLARGE, "a path needs more memory than it may use");
+        r = TT_FAIL(p->err, TT_ETOOLARGE, "the path exceeds the memory limit");
     }
     return r;
 }
@@ -318,7 +318,7 @@ static int parse_comparison(struct parser *p, struct filter *filter)
         }
     }
     if (r == TT_OK && filter->left.path == NULL) {
-        r = fail_here(p, "a comparison is missing");
+        r = fail_here(p, "expected a comparison");
     }
     return r;
 }
@@ -339,7 +339,7 @@ static int parse_term(struct parser *p, const struct filter **ret)
         return parse_comparison(p, filter);
     }
     if (++p->depth > FILTER_DEPTH_MAX) {
-        return fail_here(p, "too deep a filter");
+        return fail_here(p, "the filter is nested too deeply");
     }
     p->rest = tt_str_skip(p->rest, 1);
     filter->kind = FILTER_NOT;
@@ -371,13 +371,13 @@ static int parse_chain(struct parser *p, enum filter_kind kind, const struct fil
 static int parse_filter(struct parser *p, const struct filter **ret)
 {
     if (++p->depth > FILTER_DEPTH_MAX) {
-        return fail_here(p, "too deep a filter");
+        return fail_here(p, "the filter is nested too deeply");
     }
     p->rest = tt_str_skip(p->rest, 1);
     int r = parse_chain(p, FILTER_OR, ret);
     p->depth--;
     if (r == TT_OK && !take(p, ")")) {
-        r = fail_here(p, ") is missing");
+        r = fail_here(p, "expected )");
     }
     return r;
 }
@@ -389,7 +389,7 @@ int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct 
     const struct tt_json_path *path = NULL;
     int r = parse_path(&p, &path);
     if (r == TT_OK && p.rest.len > 0) {
-        r = fail_here(&p, "a dot or [ is missing");
+        r = fail_here(&p, "expected a dot or [");
     }
     if (r == TT_OK) {
         *ret = path;
@@ -658,7 +658,7 @@ int tt_json_path_find(struct tt_arena *arena, const struct tt_json_path *path, y
     struct search s = {.arena = arena, .root = root, .budget = budget};
     struct tt_json_found found = search_from(&s, path, root);
     if (s.is_full) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the path leads to more values than may be looked at");
+        return TT_FAIL(err, TT_ETOOLARGE, "the path visits more values than the limit allows");
     }
     *ret = found;
     return TT_OK;
@@ -720,7 +720,7 @@ int tt_json_path_put(yyjson_mut_doc *doc, const struct tt_json_path *path, yyjso
         bool is_name = step->kind == STEP_NAME;
         yyjson_mut_val *child = is_name ? tt_json_member(at, step->name) : element(at, step->index);
         if ((is_name && at != NULL && !yyjson_mut_is_obj(at)) || (!is_name && child == NULL)) {
-            return TT_FAIL(err, TT_ECONFLICT, "there is no place for it in the value");
+            return TT_FAIL(err, TT_ECONFLICT, "the path does not match the structure of the value");
         }
         TT_ASSERT(count < TT_JSON_PATH_STEPS_MAX);
         on_way[count] = at;
@@ -732,7 +732,7 @@ int tt_json_path_put(yyjson_mut_doc *doc, const struct tt_json_path *path, yyjso
         val = with_entry(doc, on_way[count], steps[count], val);
     }
     if (val == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "JSON needs more memory than it may use");
+        return TT_FAIL(err, TT_ETOOLARGE, "the JSON exceeds the memory limit");
     }
     *ret_root = val;
     return TT_OK;

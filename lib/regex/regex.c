@@ -128,7 +128,7 @@ int tt_pattern_new(struct tt_arena *arena, struct tt_str text, struct tt_pattern
 {
     const struct pattern_node *root = NULL;
     if (text.len > TEXT_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a pattern may have %d characters", TEXT_SIZE_MAX);
+        return TT_FAIL(err, TT_ETOOLARGE, "the pattern exceeds %d bytes", TEXT_SIZE_MAX);
     }
     int r = pattern_parse(arena, text, &root, err);
     if (r != TT_OK) {
@@ -141,7 +141,7 @@ int tt_pattern_new(struct tt_arena *arena, struct tt_str text, struct tt_pattern
     struct tt_pattern *pattern =
         w.is_full ? NULL : tt_arena_alloc(arena, sizeof *pattern + w.count * sizeof *steps);
     if (pattern == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the pattern repeats too much");
+        return TT_FAIL(err, TT_ETOOLARGE, "the pattern expands beyond the size limit: reduce its repetition counts");
     }
     pattern->steps = (struct step *)(void *)(pattern + 1);
     pattern->count = w.count;

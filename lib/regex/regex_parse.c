@@ -47,7 +47,7 @@ static struct pattern_node *node_new(struct reader *r, enum pattern_kind kind)
 
 static int full(struct reader *r)
 {
-    return TT_FAIL(r->err, TT_ETOOLARGE, "no room for the pattern");
+    return TT_FAIL(r->err, TT_ETOOLARGE, "the pattern exceeds the memory limit");
 }
 
 static int join(struct reader *r, enum pattern_kind kind, const struct pattern_node *left,
@@ -126,7 +126,7 @@ static int finish_set(struct reader *r, struct ranges *set, bool is_negated,
         add_other_case(set);
     }
     if (set->count > RANGES_MAX) {
-        return refuse(r, "a set with too many parts");
+        return refuse(r, "too many ranges in a character class");
     }
     struct pattern_node *node = node_new(r, PATTERN_SET);
     struct pattern_range *ranges =
@@ -205,7 +205,7 @@ static int read_escape(struct reader *r, uint32_t *ret)
     const char *at = c < 0x80 && c != 0 ? strchr(names, (int)c) : NULL;
     bool is_letter = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
     if (c >= 0x80 || (is_letter && at == NULL)) {
-        return refuse(r, "an escape sequence that is not supported");
+        return refuse(r, "unsupported escape sequence");
     }
     *ret = at != NULL ? (uint32_t)meant[at - names] : c;
     return TT_OK;

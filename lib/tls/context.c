@@ -142,7 +142,7 @@ static int refuse(X509_STORE_CTX *store, const struct tt_err *reason, bool is_ou
         *told = *reason;
     }
     if (is_ours) {
-        TT_LOG(TT_LOG_WARN, "tls", "peer certificate refused", TT_F_ERR(reason));
+        TT_LOG(TT_LOG_WARN, "tls", "peer certificate rejected", TT_F_ERR(reason));
     }
     return 0;
 }
@@ -175,8 +175,7 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
     if (!knows_revoked(context)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
         TT_IGNORE(TT_FAIL(&err, TT_ETLS,
-                          "%s has to wait: no server has told yet who is revoked (does this node "
-                          "reach the servers?)",
+                          "cannot accept %s yet: no revocation list received; check that this node can reach the servers",
                           identity.uri));
         return refuse(store, &err, true);
     }
@@ -184,8 +183,7 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
         tt_tls_context_is_revoked(context, &identity)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
         TT_IGNORE(TT_FAIL(&err, TT_ETLS,
-                          "%s is revoked: only a certificate issued since then counts "
-                          "(docs/ops/joining.md, \"Renewing and revoking\")",
+                          "%s is revoked: only a certificate issued after the revocation is valid (docs/ops/joining.md, \"Renewing and revoking\")",
                           identity.uri));
         return refuse(store, &err, true);
     }
@@ -383,7 +381,7 @@ static int alpn_encode(struct tt_tls_context *context, const char *list, struct 
     struct tt_str name = TT_STR_NONE;
     while (tt_str_cut(&rest, ',', &name)) {
         if (name.len == 0 || name.len > 255 || context->alpn_size + 1 + name.len > ALPN_SIZE) {
-            return TT_FAIL(err, TT_EBADREQUEST, "bad ALPN list \"%s\"", list);
+            return TT_FAIL(err, TT_EBADREQUEST, "invalid ALPN list \"%s\"", list);
         }
         context->alpn[context->alpn_size++] = (uint8_t)name.len;
         memcpy(context->alpn + context->alpn_size, name.ptr, name.len);
@@ -400,10 +398,10 @@ static int config_check(const struct tt_tls_config *config, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "TLS needs a certificate and its key");
     }
     if ((config->ca_path == NULL) == (config->pinned_ca_sha256 == NULL)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "TLS needs either a file of CAs or a pinned one");
+        return TT_FAIL(err, TT_EBADREQUEST, "TLS requires either a CA file or a pinned CA");
     }
     if (config->server && config->ca_path == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a TLS server cannot pin");
+        return TT_FAIL(err, TT_EBADREQUEST, "a TLS server cannot use a pinned CA");
     }
     return 0;
 }
@@ -421,7 +419,7 @@ static int context_setup(struct tt_tls_context *context, const struct tt_tls_con
     if (config->pinned_ca_sha256 != NULL) {
         context->pinned = true;
         if (tt_hex_decode(tt_str_c(config->pinned_ca_sha256), context->pin, PIN_SIZE) != PIN_SIZE) {
-            return TT_FAIL(err, TT_EBADREQUEST, "a pinned CA is 64 hexadecimal digits of SHA-256");
+            return TT_FAIL(err, TT_EBADREQUEST, "a pinned CA must be a SHA-256 digest of 64 hexadecimal digits");
         }
     }
     if (context->lock == NULL || context->bio_method == NULL) {

@@ -170,7 +170,7 @@ int tt_identity_domain_of_ca(X509 *ca, char out[TT_CLUSTER_NAME_SIZE], struct tt
 static int usage_check(X509 *cert, enum tt_role role, struct tt_err *err)
 {
     if (X509_check_ca(cert) != 0) { /* also fills the cached extension flags */
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "a CA certificate is no identity");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "a CA certificate cannot be used as an identity");
     }
     uint32_t usage = X509_get_extended_key_usage(cert);
     if (usage == UINT32_MAX) {
@@ -183,7 +183,7 @@ static int usage_check(X509 *cert, enum tt_role role, struct tt_err *err)
                            (only_calls && !server));
     if (!fits || (usage & ~(uint32_t)(XKU_SSL_CLIENT | XKU_SSL_SERVER)) != 0) {
         return TT_FAIL(err, TT_EUNAUTHORIZED,
-                       "the certificate's extended key usage does not fit the role %s",
+                       "the certificate's extended key usage does not match the role %s",
                        tt_role_name(role));
     }
     return 0;
@@ -271,7 +271,7 @@ static int issue_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err
     }
     struct tm tm = {0};
     if (ASN1_TIME_to_tm(X509_get0_notBefore(cert), &tm) != 1) {
-        return TT_FAIL_SSL(err, TT_EUNAUTHORIZED, "the certificate's begin is unreadable");
+        return TT_FAIL_SSL(err, TT_EUNAUTHORIZED, "the certificate's notBefore time is unreadable");
     }
     time_t seconds = timegm(&tm);
     out->issued_ms = seconds > 0 ? (uint64_t)seconds * 1000u : 0;
@@ -300,7 +300,7 @@ static int groups_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_er
         struct tt_str group =
             tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
         if (out->group_count == TT_GROUPS_MAX || !group_is_canonical(group)) {
-            return TT_FAIL(err, TT_EUNAUTHORIZED, "the certificate's groups are out of range");
+            return TT_FAIL(err, TT_EUNAUTHORIZED, "the certificate has too many groups or an invalid group name");
         }
         part_copy(group, out->groups[out->group_count++], TT_GROUP_SIZE);
     }
@@ -349,7 +349,7 @@ int tt_identity_format(const char *cluster, enum tt_role role, struct tt_str nam
     int size = snprintf(out, out_size, "%s%s/%s/%.*s", SCHEME, cluster, tt_role_name(role),
                         TT_STR_ARG(name));
     if (size < 0 || (size_t)size >= out_size) {
-        return TT_FAIL(err, TT_EBADREQUEST, "no room for the identity");
+        return TT_FAIL(err, TT_EBADREQUEST, "the identity exceeds the size limit");
     }
     return 0;
 }

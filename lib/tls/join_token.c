@@ -76,7 +76,7 @@ int tt_join_token_new(enum tt_role role, const char *ca_sha256, struct tt_join_t
     uint8_t id[ID_BYTES];
     if (!role_may_join(role) || !is_hex(tt_str_c(ca_sha256), TT_JOIN_HASH_SIZE - 1)) {
         return TT_FAIL(err, TT_EINVALID,
-                       "join tokens are for servers, agents and sites, and pin a CA");
+                       "a join token requires the role server, agent or site, and a CA fingerprint");
     }
     memset(ret_token, 0, sizeof *ret_token);
     ret_token->role = role;
@@ -147,7 +147,7 @@ int tt_join_token_store(const struct tt_join_token *token, uint64_t expires_ms, 
 {
     struct tt_str bound = tt_str_c(name);
     if (bound.len > 0 && !name_fits(bound)) {
-        return TT_FAIL(err, TT_EINVALID, "a join token's name has characters of [A-Za-z0-9._-]");
+        return TT_FAIL(err, TT_EINVALID, "a join token's name may contain only [A-Za-z0-9._-]");
     }
     memset(ret_stored, 0, sizeof *ret_stored);
     ret_stored->role = token->role;

@@ -63,7 +63,7 @@ int tt_tls_pipe_new(const struct tt_tls_pipe_config *config, struct tt_tls_pipe 
         SSL_free(ssl);
         BIO_free(in);
         BIO_free(out);
-        return TT_FAIL_SSL(err, TT_ETLS, "no TLS for a client");
+        return TT_FAIL_SSL(err, TT_ETLS, "create a TLS client");
     }
     SSL_set_bio(ssl, in, out);
     SSL_set_connect_state(ssl);

@@ -32,7 +32,7 @@ int tt_pki_ca_new(const char *cluster, uint64_t wall_ms, uint64_t validity_s,
     TT_PKI_AUTO_KEY key = key_new();
     X509 *cert = NULL;
     if (key == NULL) {
-        return TT_FAIL_SSL(err, TT_ETLS, "make a key");
+        return TT_FAIL_SSL(err, TT_ETLS, "generate a key");
     }
     int r = tt_pki_build_ca(cluster, key, wall_ms, validity_s, &cert, err);
     if (r != 0) {
@@ -58,7 +58,7 @@ int tt_pki_ca_from_pem(struct tt_str cert_pem, struct tt_str key_pem, struct tt_
         r = TT_FAIL(err, TT_EINVALID, "the certificate is not a CA");
     }
     if (r == 0 && X509_check_private_key(ca->cert, ca->key) != 1) {
-        r = TT_FAIL_SSL(err, TT_EINVALID, "the key is not that of the CA");
+        r = TT_FAIL_SSL(err, TT_EINVALID, "the key does not match the CA");
     }
     if (r == 0) {
         r = tt_identity_domain_of_ca(ca->cert, ca->cluster, err);
@@ -170,7 +170,7 @@ int tt_pki_issue(const struct tt_pki_ca *ca, const struct tt_pki_subject *subjec
     tt_buf_init(ret_cert_pem, TT_PKI_PEM_SIZE_MAX);
     tt_buf_init(ret_key_pem, TT_PKI_PEM_SIZE_MAX);
     if (key == NULL) {
-        return TT_FAIL_SSL(err, TT_ETLS, "make a key");
+        return TT_FAIL_SSL(err, TT_ETLS, "generate a key");
     }
     int r = issue_on_key(ca, key, subject, wall_ms, ret_cert_pem, err);
     return r == 0 ? tt_pki_key_to_pem(key, ret_key_pem, err) : r;
@@ -220,7 +220,7 @@ int tt_pki_csr_new(struct tt_buf *ret_csr_pem, struct tt_buf *ret_key_pem, struc
     tt_buf_init(ret_key_pem, TT_PKI_PEM_SIZE_MAX);
     if (key == NULL || csr == NULL || X509_REQ_set_version(csr, X509_REQ_VERSION_1) != 1 ||
         X509_REQ_set_pubkey(csr, key) != 1 || X509_REQ_sign(csr, key, EVP_sha256()) <= 0) {
-        return TT_FAIL_SSL(err, TT_ETLS, "make a certificate request");
+        return TT_FAIL_SSL(err, TT_ETLS, "create a certificate request");
     }
     int r = tt_pki_csr_to_pem(csr, ret_csr_pem, err);
     return r == 0 ? tt_pki_key_to_pem(key, ret_key_pem, err) : r;
@@ -382,7 +382,7 @@ static int bundle_add(struct tt_str pem, struct tt_buf *ret_pem, struct tt_err *
         }
         count++;
         if (X509_check_ca(cert) != 1) {
-            r = TT_FAIL(err, TT_EINVALID, "a trust bundle holds CAs only");
+            r = TT_FAIL(err, TT_EINVALID, "a trust bundle may contain only CAs");
         } else if ((r = tt_pki_cert_to_pem(cert, &text, err)) == 0 &&
                    tt_str_find_str(tt_buf_view(ret_pem), tt_buf_view(&text)) < 0) {
             tt_buf_str(ret_pem, tt_buf_view(&text));

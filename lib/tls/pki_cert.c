@@ -34,7 +34,7 @@ static int set_times(X509 *cert, uint64_t wall_ms, uint64_t validity_s, struct t
     if (__builtin_add_overflow(now_s, validity_s, &to_s) || to_s > (uint64_t)INT64_MAX ||
         ASN1_TIME_set(X509_getm_notBefore(cert), (time_t)from_s) == NULL ||
         ASN1_TIME_set(X509_getm_notAfter(cert), (time_t)to_s) == NULL) {
-        return TT_FAIL_SSL(err, TT_EINVALID, "a validity of %llu s cannot be written",
+        return TT_FAIL_SSL(err, TT_EINVALID, "a validity of %llu s is out of range",
                            (unsigned long long)validity_s);
     }
     return 0;
@@ -175,7 +175,7 @@ static int push_host(GENERAL_NAMES *names, struct tt_str host, struct tt_err *er
     char text[HOST_SIZE_MAX + 1];
     uint8_t bytes[sizeof(struct in6_addr)];
     if (host.len == 0 || host.len > HOST_SIZE_MAX) {
-        return TT_FAIL(err, TT_EINVALID, "a host name has 1 to 253 characters");
+        return TT_FAIL(err, TT_EINVALID, "a host name must have 1 to 253 characters");
     }
     memcpy(text, host.ptr, host.len);
     text[host.len] = '\0';
@@ -239,7 +239,7 @@ static int begin(X509 *cert, EVP_PKEY *key, struct tt_err *err)
 {
     if (cert == NULL || X509_set_version(cert, X509_VERSION_3) != 1 ||
         X509_set_pubkey(cert, key) != 1) {
-        return TT_FAIL_SSL(err, TT_ENOMEM, "begin a certificate");
+        return TT_FAIL_SSL(err, TT_ENOMEM, "initialise a certificate");
     }
     return set_serial(cert, err);
 }
@@ -258,7 +258,7 @@ static int fill_ca(X509 *cert, const char *cluster, EVP_PKEY *key, struct tt_err
     if (r == 0) {
         r = X509_set_issuer_name(cert, X509_get_subject_name(cert)) == 1
                 ? 0
-                : TT_FAIL_SSL(err, TT_ENOMEM, "name the issuer");
+                : TT_FAIL_SSL(err, TT_ENOMEM, "set the issuer name");
     }
     if (r == 0) {
         r = add_constraints(cert, true, err);
@@ -307,7 +307,7 @@ static int check_subject(const struct tt_pki_subject *subject, struct tt_err *er
     bool groups = subject->groups != NULL && subject->groups[0] != '\0';
     if (subject->role == TT_IDENTITY_USER ? hosts : groups) {
         return TT_FAIL(err, TT_EINVALID,
-                       "users have groups and no host names, servers and agents the reverse");
+                       "only users may have groups, and users may not have host names");
     }
     return 0;
 }
@@ -370,7 +370,7 @@ static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki
 static int sign_leaf(const struct tt_pki_ca *ca, X509 *cert, struct tt_err *err)
 {
     if (X509_set_issuer_name(cert, X509_get_subject_name(ca->cert)) != 1) {
-        return TT_FAIL_SSL(err, TT_ENOMEM, "name the issuer");
+        return TT_FAIL_SSL(err, TT_ENOMEM, "set the issuer name");
     }
     /* A certificate cannot be valid for longer than its CA. */
     if (outlives(cert, ca) && X509_set1_notAfter(cert, X509_get0_notAfter(ca->cert)) != 1) {

@@ -44,7 +44,7 @@ int tt_revocation_id_parse(struct tt_str text, const char *cluster, char out[TT_
     if (tt_str_starts(rest, tt_str_c(scheme))) {
         rest = tt_str_skip(rest, sizeof scheme - 1);
         if (!tt_str_cut(&rest, '/', &part) || !tt_str_eq_c(part, cluster)) {
-            return TT_FAIL(err, TT_EBADREQUEST, "\"%.*s\" is no identity of the cluster %s",
+            return TT_FAIL(err, TT_EBADREQUEST, "\"%.*s\" is not an identity of the cluster %s",
                            TT_STR_ARG(text), cluster);
         }
     }
@@ -55,8 +55,7 @@ int tt_revocation_id_parse(struct tt_str text, const char *cluster, char out[TT_
             tt_err_init(err);
         }
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "\"%.*s\" is no identity: give user/NAME, agent/NAME, server/NAME, "
-                       "site/NAME or the whole spiffe:// URI",
+                       "\"%.*s\" is not an identity: specify user/NAME, agent/NAME, server/NAME, site/NAME or the full spiffe:// URI",
                        TT_STR_ARG(text));
     }
     int size =

@@ -44,7 +44,7 @@ enum {
     PASSPHRASE_SIZE_MIN = 12
 };
 static const uint8_t MAGIC[MAGIC_SIZE] = {'T', 'T', 'S', '1'};
-_Static_assert(DATA_AT + TAG_SIZE == TT_SEAL_OVERHEAD, "the header tells the overhead");
+_Static_assert(DATA_AT + TAG_SIZE == TT_SEAL_OVERHEAD, "TT_SEAL_OVERHEAD matches the layout");
 
 struct root_key {
     uint64_t id;             /* never 0 */
@@ -155,7 +155,7 @@ static int hex_file_create(const char *path, size_t size, struct tt_err *err)
     char text[2 * TT_SEAL_KEY_SIZE + 2];
     TT_ASSERT(size <= sizeof bytes);
     if (tt_path_exists(path)) {
-        return TT_FAIL(err, TT_EEXISTS, "%s exists already", path);
+        return TT_FAIL(err, TT_EEXISTS, "%s already exists", path);
     }
     tt_random_bytes(bytes, size);
     size_t len = tt_hex_encode(bytes, size, text);
@@ -199,7 +199,7 @@ int tt_seal_ring_add_passphrase(struct tt_seal_ring *ring, const struct tt_secre
     uint8_t key[TT_SEAL_KEY_SIZE];
     struct tt_str text = tt_secret_reveal(passphrase);
     if (text.len < PASSPHRASE_SIZE_MIN) {
-        return TT_FAIL(err, TT_EINVALID, "a passphrase has at least %d characters",
+        return TT_FAIL(err, TT_EINVALID, "a passphrase must have at least %d characters",
                        PASSPHRASE_SIZE_MIN);
     }
     int r = hex_file_read(salt_path, salt, sizeof salt, err);
@@ -304,7 +304,7 @@ static int unwrap(const struct tt_seal_ring *ring, struct tt_str name, struct tt
 {
     uint64_t id = 0;
     if (!name_fits(name) || !tt_seal_key_id(sealed, &id)) {
-        return TT_FAIL(err, TT_ECORRUPT, "a sealed value cannot be unsealed");
+        return TT_FAIL(err, TT_ECORRUPT, "cannot decrypt an encrypted value");
     }
     const struct root_key *root = root_find(ring, id);
     if (root == NULL) {
@@ -321,7 +321,7 @@ static int unwrap(const struct tt_seal_ring *ring, struct tt_str name, struct tt
                      .out = data_key};
     if (!gcm_open(&op, in + WRAPPED_AT + TT_SEAL_KEY_SIZE)) {
         OPENSSL_cleanse(data_key, TT_SEAL_KEY_SIZE);
-        return TT_FAIL(err, TT_ECORRUPT, "a sealed value cannot be unsealed");
+        return TT_FAIL(err, TT_ECORRUPT, "cannot decrypt an encrypted value");
     }
     return 0;
 }
@@ -344,10 +344,10 @@ int tt_seal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str p
     uint8_t data_key[TT_SEAL_KEY_SIZE];
     tt_buf_init(ret_sealed, TT_SEAL_SIZE_MAX + TT_SEAL_OVERHEAD);
     if (ring->count == 0) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "there is no root key to seal with");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot encrypt: no root key is loaded");
     }
     if (!name_fits(name) || plain.len > TT_SEAL_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a value or name is too long to be sealed");
+        return TT_FAIL(err, TT_ETOOLARGE, "a value or name is too long to be encrypted");
     }
     uint8_t *out = (uint8_t *)tt_buf_reserve(ret_sealed, plain.len + TT_SEAL_OVERHEAD);
     TT_ASSERT(out != NULL);
@@ -363,7 +363,7 @@ int tt_seal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str p
     bool ok = wrap(ring, name, data_key, out) && gcm_seal(&op, out + DATA_AT + plain.len);
     OPENSSL_cleanse(data_key, sizeof data_key);
     if (!ok) {
-        return TT_FAIL_SSL(err, TT_EINTERNAL, "seal a value");
+        return TT_FAIL_SSL(err, TT_EINTERNAL, "encrypt a value");
     }
     ret_sealed->len += plain.len + TT_SEAL_OVERHEAD;
     return 0;
@@ -392,7 +392,7 @@ int tt_unseal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str
     OPENSSL_cleanse(data_key, sizeof data_key);
     if (!ok) {
         tt_secret_free(plain);
-        return TT_FAIL(err, TT_ECORRUPT, "a sealed value cannot be unsealed");
+        return TT_FAIL(err, TT_ECORRUPT, "cannot decrypt an encrypted value");
     }
     *ret_plain = plain;
     return 0;

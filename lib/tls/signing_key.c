@@ -64,7 +64,7 @@ static int adopt(EVP_PKEY *pkey, struct tt_signing_key **ret_key, struct tt_err 
                 tt_signing_key_verify(key, TT_STR("probe"), signature);
     if (!fits) {
         tt_signing_key_free(key);
-        return TT_FAIL_SSL(err, TT_EINVALID, "a signing key is a private key on P-256");
+        return TT_FAIL_SSL(err, TT_EINVALID, "a signing key must be a private P-256 key");
     }
     make_id(key);
     *ret_key = key;
@@ -75,7 +75,7 @@ int tt_signing_key_new(struct tt_signing_key **ret_key, struct tt_err *err)
 {
     EVP_PKEY *pkey = EVP_EC_gen("P-256");
     return pkey != NULL ? adopt(pkey, ret_key, err)
-                        : TT_FAIL_SSL(err, TT_EINTERNAL, "make a signing key");
+                        : TT_FAIL_SSL(err, TT_EINTERNAL, "generate a signing key");
 }
 
 int tt_signing_key_load(struct tt_str pem, struct tt_signing_key **ret_key, struct tt_err *err)

@@ -238,7 +238,7 @@ static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *wh
         (void)TT_FAIL_ERRNO(&stream->err, errno_value, "%s %s", what, stream->remote);
     } else if (is_end) {
         ERR_clear_error();
-        (void)TT_FAIL(&stream->err, TT_ECLOSED, "%s %s: the peer went away", what, stream->remote);
+        (void)TT_FAIL(&stream->err, TT_ECLOSED, "%s %s: the peer disconnected", what, stream->remote);
     } else {
         (void)TT_FAIL_SSL(&stream->err, TT_ETLS, "%s %s", what, stream->remote);
     }
@@ -351,7 +351,7 @@ static int peer_check(struct tt_tls_stream *stream, struct tt_err *err)
     /* A client that connects by host name expects the API. Agents also have serving certificates,
      * so check the role. */
     if (!tt_tls_context_is_server(stream->tls) && stream->peer.role != TT_IDENTITY_SERVER) {
-        return TT_FAIL(err, TT_ETLS, "%s is %s, no server of the cluster", stream->remote,
+        return TT_FAIL(err, TT_ETLS, "%s is %s, not a server of the cluster", stream->remote,
                        stream->peer.uri);
     }
     return 0;
@@ -527,7 +527,7 @@ static void on_timer(struct tt_timer *timer)
     case STREAM_CONNECTING:
     case STREAM_HANDSHAKING:
         if (!stream->failed) {
-            (void)TT_FAIL(&stream->err, TT_ETIMEOUT, "no TLS connection with %s in time",
+            (void)TT_FAIL(&stream->err, TT_ETIMEOUT, "TLS connection with %s timed out",
                           stream->remote);
         }
         fail(stream, false);

@@ -119,7 +119,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         tt_sm_move(&stream->sm, STREAM_CONNECTING);
         if (status != 0 || addresses == NULL) {
             tt_err_init(&stream->err);
-            (void)TT_FAIL_UV(&stream->err, status != 0 ? status : UV_EAI_NODATA, "look up a name");
+            (void)TT_FAIL_UV(&stream->err, status != 0 ? status : UV_EAI_NODATA, "resolve a host name");
             stream->failed = true;
         }
         stream->address_next = addresses;
@@ -189,7 +189,7 @@ int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char 
     if (r != 0) {
         stream->events.closed = NULL; /* the error is returned directly */
         tt_stream_finish(stream);
-        return TT_FAIL_UV(err, r, "look up a name");
+        return TT_FAIL_UV(err, r, "resolve a host name");
     }
     stream->pending++;
     *ret_stream = stream;

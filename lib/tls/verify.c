@@ -32,14 +32,12 @@ int tls_verify_identity(X509_STORE_CTX *store, const char *domain,
     }
     if (strcmp(identity.cluster, issuer) != 0) {
         return reject(store, TT_FAIL(err, TT_ETLS,
-                                     "%s was issued by an authority of the cluster \"%s\", which "
-                                     "cannot speak for another one",
+                                     "%s was issued by a CA of the cluster \"%s\", which cannot issue identities for another cluster",
                                      identity.uri, issuer));
     }
     if (domain[0] != '\0' && strcmp(identity.cluster, domain) != 0) {
         return reject(store, TT_FAIL(err, TT_ETLS,
-                                     "%s belongs to another cluster: this is \"%s\", and only its "
-                                     "own identities count",
+                                     "%s belongs to another cluster: only identities of the cluster \"%s\" are valid here",
                                      identity.uri, domain));
     }
     *ret_identity = identity;
@@ -65,31 +63,28 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
     X509 *leaf = X509_STORE_CTX_get0_cert(store);
     X509 *at = X509_STORE_CTX_get_current_cert(store);
     const char *who = tt_identity_from_cert(leaf, &identity, NULL) == TT_OK ? identity.uri : "it";
-    const char *of = at == NULL || at == leaf ? "" : "the authority of ";
+    const char *of = at == NULL || at == leaf ? "" : "the CA of ";
     at = at != NULL ? at : leaf;
     ERR_clear_error(); /* errors from parsing the identity */
     if (error == X509_V_ERR_CERT_HAS_EXPIRED) {
         time_text(X509_get0_notAfter(at), when);
         return TT_FAIL(
             err, TT_ETLS,
-            "the certificate of %s%s ended at %s: a new one is needed (docs/ops/joining.md, "
-            "\"When a certificate has ended\")",
+            "the certificate of %s%s expired at %s: issue a new one (docs/ops/joining.md, \"When a certificate has expired\")",
             of, who, when);
     }
     if (error == X509_V_ERR_CERT_NOT_YET_VALID) {
         time_text(X509_get0_notBefore(at), when);
         return TT_FAIL(err, TT_ETLS,
-                       "the certificate of %s%s counts only from %s on: the clock is wrong, here "
-                       "or where it was issued",
+                       "the certificate of %s%s is not valid before %s: check the clock here and on the issuer",
                        of, who, when);
     }
     if (is_pinned) {
         return TT_FAIL(
             err, TT_ETLS,
-            "the server is not of the cluster that made the token: another address, or a "
-            "token from before the cluster's present authority (make a new one)");
+            "the server does not belong to the cluster that issued the token: check the address, or create a new token if the cluster's CA has changed");
     }
-    return TT_FAIL(err, TT_ETLS, "the certificate of %s is of no authority in ca.crt: %s", who,
+    return TT_FAIL(err, TT_ETLS, "the certificate of %s is not signed by a CA in ca.crt: %s", who,
                    X509_verify_cert_error_string(error));
 }
 
@@ -105,7 +100,7 @@ int tls_verify_domain(X509 *own, const char *ca_path, char out[TT_CLUSTER_NAME_S
     BIO *bio = BIO_new_file(ca_path, "r");
     X509 *ca = bio != NULL ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
     int r = ca != NULL ? tt_identity_domain_of_ca(ca, out, err)
-                       : TT_FAIL_SSL(err, TT_ETLS, "read the authority");
+                       : TT_FAIL_SSL(err, TT_ETLS, "read the CA");
     X509_free(ca);
     BIO_free(bio);
     return r != TT_OK ? TT_WRAP(err, r, "%s", ca_path) : TT_OK;

@@ -23,7 +23,7 @@ static struct tt_str copy(struct reading *in, struct tt_str text)
 {
     const char *to = tt_arena_strndup(in->arena, text.ptr != NULL ? text.ptr : "", text.len);
     if (to == NULL) {
-        refuse(in, "it is larger than allowed");
+        refuse(in, "the document exceeds the size limit");
     }
     return tt_str(to, to != NULL ? text.len : 0);
 }
@@ -34,7 +34,7 @@ static void on_begin(void *ctx, const char *name, const char **attributes)
     struct xml_node *node = tt_arena_alloc(in->arena, sizeof *node);
     (void)attributes;
     if (in->depth == XML_DEPTH_MAX || node == NULL) {
-        refuse(in, "it is larger than allowed");
+        refuse(in, "the document exceeds the size or depth limit");
         return;
     }
     *node = (struct xml_node){.name = copy(in, tt_str_c(name))};
@@ -76,7 +76,7 @@ static void on_doctype(void *ctx, const char *name, const char *system, const ch
     (void)system;
     (void)public;
     (void)has;
-    refuse(ctx, "it has a document type");
+    refuse(ctx, "a DOCTYPE is not allowed");
 }
 
 int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node **ret_root,
@@ -85,7 +85,7 @@ int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node *
     struct reading in = {.arena = arena, .parser = XML_ParserCreate(NULL)};
     if (in.parser == NULL || text.len > INT32_MAX) {
         XML_ParserFree(in.parser);
-        return TT_FAIL(err, TT_ETOOLARGE, "no room to read XML");
+        return TT_FAIL(err, TT_ETOOLARGE, "the XML document exceeds the size limit");
     }
     tt_buf_init(&in.text, text.len);
     XML_SetUserData(in.parser, &in);
@@ -97,7 +97,7 @@ int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node *
     if (in.refusal != NULL) {
         r = TT_FAIL(err, TT_ETOOLARGE, "XML: %s", in.refusal);
     } else if (status != XML_STATUS_OK) {
-        r = TT_FAIL(err, TT_EPROTO, "this is no XML: %s",
+        r = TT_FAIL(err, TT_EPROTO, "invalid XML: %s",
                     XML_ErrorString(XML_GetErrorCode(in.parser)));
     } else {
         *ret_root = in.root;

@@ -96,8 +96,8 @@ static int disputed(const struct tt_yaml *yaml, struct tt_str s, struct tt_err *
 {
     return TT_FAIL(err, TT_EBADREQUEST, "%u: %.*s is %s: %s, or quote it", yaml->line,
                    TT_STR_ARG(tt_str_head(s, 60)),
-                   yaml_scalar_is_word(s) ? "a boolean to some YAML readers and text to others"
-                                          : "a different number, or text, to other YAML readers",
+                   yaml_scalar_is_word(s) ? "a boolean to some YAML parsers and a string to others"
+                                          : "a different number, or a string, to other YAML parsers",
                    yaml_scalar_is_word(s) ? "write true or false" : "write it in decimal");
 }
 
@@ -109,7 +109,7 @@ static int plain_scalar(struct tt_yaml *yaml, struct tt_str s, yyjson_mut_val **
     case YAML_SCALAR_DISPUTED:
         return disputed(yaml, s, err);
     case YAML_SCALAR_ENDLESS:
-        return refuse(yaml, err, "JSON has no infinity and no NaN");
+        return refuse(yaml, err, "infinity and NaN cannot be represented in JSON");
     case YAML_SCALAR_NULL:
         *ret = yyjson_mut_null(yaml->doc);
         break;
@@ -181,7 +181,7 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
                     struct tt_err *err)
 {
     if (key == NULL || !fy_node_is_scalar(key) || fy_node_is_alias(key)) {
-        return refuse(yaml, err, "a key must be text");
+        return refuse(yaml, err, "a key must be a string");
     }
     note_line(yaml, fy_node_get_scalar_token(key));
     struct tt_str text = scalar_text(key);
@@ -191,7 +191,7 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
     }
     if (is_plain && !yaml_scalar_is_key(text)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%u: the key %.*s is another key to other YAML readers: quote it",
+                       "%u: other YAML parsers read the key %.*s differently: quote it",
                        yaml->line, TT_STR_ARG(tt_str_head(text, 60)));
     }
     if (text.len > KEY_SIZE_MAX || memchr(text.ptr, '\0', text.len) != NULL ||
@@ -292,7 +292,7 @@ static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
                      yyjson_mut_val **ret, struct tt_err *err)
 {
     if (depth > TT_JSON_DEPTH_MAX) {
-        return refuse(yaml, err, "nested too deeply (64 levels), or an alias that holds itself");
+        return refuse(yaml, err, "nested too deeply (64 levels), or an alias refers to itself");
     }
     if (++yaml->value_count > TT_YAML_VALUES_MAX) {
         return refuse(yaml, err, "more than 200,000 values in one document (counting aliases)");
@@ -302,7 +302,7 @@ static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
         yaml->value_count += yaml->anchor_count / 8; /* resolving may scan all anchors */
         struct fy_node *target = fy_node_resolve_alias(node);
         return target != NULL ? copy_node(yaml, target, depth + 1, ret, err)
-                              : refuse(yaml, err, "an alias of nothing");
+                              : refuse(yaml, err, "an alias refers to an undefined anchor");
     }
     if (node == NULL) {
         *ret = yyjson_mut_null(yaml->doc);

@@ -272,7 +272,7 @@ static void judge_rule(struct judging *ctx, const struct schema_rule *rule, yyjs
     } else if (r != TT_OK || value.type != TT_CEL_BOOL) {
         const char *text = tt_arena_printf(
             ctx->causes->arena, "%s evaluating rule: %.*s",
-            r != TT_OK ? tt_err_cause(&err) : "neither true nor false",
+            r != TT_OK ? tt_err_cause(&err) : "non-boolean result",
             TT_STR_ARG(tt_str_head(tt_json_mut_get_text(rule->says, "rule"), SHOWN_SIZE_MAX)));
         refuse(ctx, rule, schema, path, tt_str_c(text != NULL ? text : "failed rule"));
     } else if (!value.truth) {
@@ -423,7 +423,7 @@ void schema_rules_judge(struct tt_issues *causes, const struct schema_rules *rul
     judge(&ctx, schema, val, old, NULL);
     if (*work == 0 && !ctx.is_over) { /* the search for an old value may have been cut short */
         tt_issues_add(causes, TT_ISSUE_TOO_MANY, TT_STR("<nil>"),
-                      "Too many: its rules take more steps than those of one object may");
+                      "Too many: the validation rules exceed the cost budget of one object");
     }
 }
 
@@ -474,7 +474,7 @@ static const char *find_fault(struct tt_arena *arena, struct looking *looking, s
         fault = tt_arena_printf(arena, "compilation failed: ERROR: undefined field '%.*s'",
                                 TT_STR_ARG(tt_str_head(looking->missing, SHOWN_SIZE_MAX)));
     }
-    return fault != NULL ? fault : "it is too large";
+    return fault != NULL ? fault : "the expression is too large";
 }
 
 /* Reports whether path names a field, relative to the value that the rule validates. */

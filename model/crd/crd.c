@@ -41,7 +41,7 @@ static int define_type(struct definer *d, yyjson_mut_val *schema, const struct t
 
 static int full(struct definer *d)
 {
-    return TT_FAIL(d->err, TT_ETOOLARGE, "its schemas are larger than %d MiB", UNIT_SIZE_MAX >> 20);
+    return TT_FAIL(d->err, TT_ETOOLARGE, "the schemas exceed %d MiB", UNIT_SIZE_MAX >> 20);
 }
 
 static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)

@@ -245,7 +245,7 @@ static bool check_pattern(struct checking *ctx, yyjson_mut_val *schema, yyjson_m
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 8 << 20);
     if (!spend(ctx, text.len) || tt_pattern_new(arena, text, &pattern, NULL) != TT_OK) {
-        return invalid(ctx, val, path, "cannot be matched: the schema's pattern is none");
+        return invalid(ctx, val, path, "cannot be matched: the schema's pattern is invalid");
     }
     return tt_pattern_matches(pattern, tt_json_mut_str_of(val), &ctx->work) ||
            invalid(ctx, val, path, say(ctx, "should match '", word(schema, "pattern"), "'"));
@@ -495,7 +495,7 @@ bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson
     *work = ctx.work;
     if (ctx.work == 0) {
         rule_cause(&ctx.rule, TT_ISSUE_TOO_MANY, path, "",
-                   "Too many: checking it against the schema takes more steps than one object may");
+                   "Too many: schema validation exceeds the cost budget of one object");
     }
     return ok && ctx.work > 0;
 }

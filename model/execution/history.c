@@ -220,7 +220,7 @@ int tt_journal_tell(struct tt_buf *out, struct tt_str row, yyjson_val *execution
     yyjson_val *events = yyjson_obj_get(root, "events");
     yyjson_val **all = tt_arena_alloc(scratch, (yyjson_arr_size(events) + 1) * sizeof *all);
     if (!yyjson_is_arr(events) || all == NULL) {
-        return TT_FAIL(err, TT_ECORRUPT, "a row of the history is damaged");
+        return TT_FAIL(err, TT_ECORRUPT, "a history row is corrupt");
     }
     yyjson_arr_foreach(events, i, count, event)
     {

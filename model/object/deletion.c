@@ -101,14 +101,14 @@ int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_
     }
     if (!tt_object_is_deleting(object)) {
         if (!apply_propagation(object, options->propagation)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "no room to record the deletion");
+            return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to mark as deleted");
         }
         if (!waits(object) && grace == 0) {
             *ret_deletion = TT_DELETION_REMOVE;
             return TT_OK;
         }
         if (!mark(object, options->now_ms, grace)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "no room to record the deletion");
+            return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to mark as deleted");
         }
         *ret_deletion = TT_DELETION_MARK;
         return TT_OK;
@@ -120,7 +120,7 @@ int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_
     }
     if (options->grace_seconds >= 0 && grace < before) {
         if (!set_deletion_time(object, options->now_ms, grace)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "no room to record the deletion");
+            return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to mark as deleted");
         }
         *ret_deletion = TT_DELETION_MARK;
         return TT_OK;

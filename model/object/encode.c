@@ -138,7 +138,7 @@ size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE])
 {
     static const char head[] = "\"resourceVersion\":\"";
     enum { HEAD_SIZE = sizeof head - 1 };
-    _Static_assert(HEAD_SIZE + TT_U64_DIGITS_MAX + 2 <= TT_SPLICE_SIZE, "room for any revision");
+    _Static_assert(HEAD_SIZE + TT_U64_DIGITS_MAX + 2 <= TT_SPLICE_SIZE, "must fit any revision");
     memcpy(out, head, HEAD_SIZE); /* runs for every response; snprintf is too slow */
     size_t len = HEAD_SIZE + tt_u64_digits(revision, out + HEAD_SIZE);
     out[len++] = '"';

@@ -108,7 +108,7 @@ int tt_field_selector_parse(struct tt_arena *arena, struct tt_str text,
     while (text.len > 0) {
         size_t len = term_length(text);
         if (out->count == TT_SELECTOR_TERMS_MAX) {
-            return TT_FAIL(err, TT_EBADREQUEST, "a selector has at most %d terms",
+            return TT_FAIL(err, TT_EBADREQUEST, "a selector may have at most %d terms",
                            (int)TT_SELECTOR_TERMS_MAX);
         }
         if (len > 0) { /* empty terms are skipped, as Kubernetes does */

@@ -38,7 +38,7 @@ int tt_key_object(struct tt_buf *buf, const struct tt_object_ref *ref, struct tt
 {
     TT_ASSERT(ref->resource.len > 0);
     if (ref->name.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "an object of %.*s needs a name",
+        return TT_FAIL(err, TT_EBADREQUEST, "a name is required for an object of %.*s",
                        TT_STR_ARG(ref->resource));
     }
     const struct tt_str parts[] = {TT_STR("o"), stored_group(ref->group), ref->resource, ref->ns,

@@ -201,7 +201,7 @@ static int make_object(struct conversion *c, const struct tt_type *type, struct 
                        unsigned depth, yyjson_mut_val **ret)
 {
     if (depth >= TT_JSON_DEPTH_MAX) {
-        return malformed(c->err, "messages are nested too deep");
+        return malformed(c->err, "messages are nested too deeply");
     }
     *ret = yyjson_mut_obj(c->doc);
     return *ret != NULL ? convert_message(c, type, 0, message, *ret, depth + 1) : no_memory(c);
@@ -259,7 +259,7 @@ static int make_any(struct conversion *c, struct tt_str message, yyjson_mut_val 
     struct item raw;
     yyjson_mut_doc *doc = NULL;
     if (!is_whole(message)) {
-        return malformed(c->err, "a message is cut off");
+        return malformed(c->err, "a message is truncated");
     }
     if (!pick(message, 1, WIRE_BYTES, &raw) || raw.bytes.len == 0) {
         return TT_OK; /* absent */
@@ -281,7 +281,7 @@ static int convert_value(struct conversion *c, const struct tt_type *type, const
         return malformed(c->err, "a field has the wrong wire type");
     }
     if (is_picked(type) && !is_whole(item->bytes)) {
-        return malformed(c->err, "a message is cut off");
+        return malformed(c->err, "a message is truncated");
     }
     switch (type->kind) {
     case TT_TYPE_STRING:
@@ -355,7 +355,7 @@ static int convert_entry(struct conversion *c, const struct tt_field *field,
         return malformed(c->err, "a map entry has the wrong wire type");
     }
     if (!is_whole(item->bytes)) {
-        return malformed(c->err, "a map entry is cut off");
+        return malformed(c->err, "a map entry is truncated");
     }
     int r = make_text(c, pick(item->bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR(""), &key);
     (void)pick(item->bytes, 2, WIRE_BYTES, &value); /* absent means the zero value */
@@ -437,7 +437,7 @@ static int convert_message(struct conversion *c, const struct tt_type *type, uin
         const struct tt_field *found = NULL;
         bool embeds = false;
         if (!read_item(&reader, &item) || ++c->fields > FIELDS_MAX) {
-            return malformed(c->err, "a message is cut off or has too many fields");
+            return malformed(c->err, "a message is truncated or has too many fields");
         }
         for (uint32_t i = 0; i < type->field_count; i++) {
             const struct tt_field *field = &type->fields[i];
@@ -501,19 +501,19 @@ int tt_proto_body_to_json(const struct tt_kinds *kinds, struct tt_str body, stru
 {
     struct item meta, raw, part;
     if (!tt_proto_body_is(body)) {
-        return malformed(err, "it does not start with the k8s prefix");
+        return malformed(err, "the k8s prefix is missing");
     }
     struct tt_str envelope = tt_str_skip(body, MAGIC_SIZE);
     if (!is_whole(envelope)) {
-        return malformed(err, "the envelope is cut off");
+        return malformed(err, "the envelope is truncated");
     }
     if (!pick(envelope, 1, WIRE_BYTES, &meta) || !is_whole(meta.bytes)) {
-        return malformed(err, "the envelope names no type");
+        return malformed(err, "the envelope has no type");
     }
     struct tt_str api = pick(meta.bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR("");
     struct tt_str kind = pick(meta.bytes, 2, WIRE_BYTES, &part) ? part.bytes : TT_STR("");
     if (!tt_utf8_valid(api) || !tt_utf8_valid(kind)) {
-        return malformed(err, "the envelope's type is not text");
+        return malformed(err, "the envelope's type is not valid UTF-8");
     }
     const struct tt_type *type = find_type(kinds, api, kind);
     if (type == NULL) {
@@ -529,5 +529,5 @@ int tt_proto_body_to_json(const struct tt_kinds *kinds, struct tt_str body, stru
     }
     tt_json_mut_write(buf, yyjson_mut_doc_get_root(c.doc));
     return tt_buf_ok(buf) ? TT_OK
-                          : TT_FAIL(err, TT_ETOOLARGE, "the body is too large written as JSON");
+                          : TT_FAIL(err, TT_ETOOLARGE, "the body exceeds the size limit when converted to JSON");
 }

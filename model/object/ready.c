@@ -10,7 +10,7 @@ bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE])
     bool is_seen = tt_json_get_i64(root, "status.observedGeneration", 0) >=
                    tt_json_get_i64(root, "metadata.generation", 0);
     (void)snprintf(missing, TT_MISSING_SIZE, "%s", /* cannot truncate */
-                   is_seen ? "" : "the change has not been seen yet");
+                   is_seen ? "" : "the latest change has not been observed yet");
     return is_seen;
 }
 
@@ -38,7 +38,7 @@ static bool is_condition_true(bool is_ours, yyjson_val *root, char missing[TT_MI
     struct tt_str message = tt_json_get_str(condition, "message");
     missing[0] = '\0';
     if (condition == NULL) {
-        (void)snprintf(missing, TT_MISSING_SIZE, "%s", is_ours ? "not looked at yet" : "");
+        (void)snprintf(missing, TT_MISSING_SIZE, "%s", is_ours ? "not reconciled yet" : "");
     } else if (!ready_is_true(condition)) {
         (void)snprintf(missing, TT_MISSING_SIZE, "%.*s",
                        TT_STR_ARG(message.len > 0 ? message : TT_STR("not ready")));

@@ -86,7 +86,7 @@ static int add_requirement(struct parser *p, struct tt_str key, enum op op, size
         }
     }
     if (p->out->count == TT_SELECTOR_TERMS_MAX) {
-        return TT_FAIL(p->err, TT_EBADREQUEST, "a selector has at most %d requirements",
+        return TT_FAIL(p->err, TT_EBADREQUEST, "a selector may have at most %d requirements",
                        (int)TT_SELECTOR_TERMS_MAX);
     }
     struct tt_str *values = NULL;
@@ -109,7 +109,7 @@ static int parse_values(struct parser *p, size_t *ret_count)
     }
     do {
         if (count == TT_SELECTOR_TERMS_MAX) {
-            return TT_FAIL(p->err, TT_EBADREQUEST, "a requirement has at most %d values",
+            return TT_FAIL(p->err, TT_EBADREQUEST, "a requirement may have at most %d values",
                            (int)TT_SELECTOR_TERMS_MAX);
         }
         p->values[count++] = word(p);
@@ -188,7 +188,7 @@ int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
     } while (accept(&p, ","));
     skip_space(&p);
     if (p.text.len > 0) {
-        return syntax(&p, "',' or the end");
+        return syntax(&p, "',' or end of string");
     }
     *ret_selector = p.out;
     return TT_OK;
@@ -209,7 +209,7 @@ static int from_expression(struct parser *p, yyjson_mut_val *item)
     yyjson_mut_val *values = yyjson_mut_obj_get(item, "values"), *value;
     size_t count = yyjson_mut_arr_size(values), i, n;
     if (count > TT_SELECTOR_TERMS_MAX) {
-        return TT_FAIL(p->err, TT_EBADREQUEST, "a requirement has at most %d values",
+        return TT_FAIL(p->err, TT_EBADREQUEST, "a requirement may have at most %d values",
                        (int)TT_SELECTOR_TERMS_MAX);
     }
     yyjson_mut_arr_foreach(values, i, n, value)

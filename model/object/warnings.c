@@ -5,8 +5,8 @@
 
 #include "model/kinds/area.h"
 
-#define BY_NODE    "the scheduler does not know which nodes have it: on others the pod waits"
-#define BY_SELINUX "nodes without SELinux do not hold to it"
+#define BY_NODE    "the scheduler does not know which nodes have this profile; on other nodes the pod waits"
+#define BY_SELINUX "not enforced on nodes without SELinux"
 
 /* Applies to Pods and to the pod template of any kind. */
 static const struct tt_field_warning pod_spec_warnings[] = {

@@ -20,11 +20,11 @@ struct tt_field_warning {
     const char *value;
     const char *text; /* follows the path in the Warning header */
 };
-#define TT_WARN_NO_EFFECT "not supported yet: it is stored and has no effect"
+#define TT_WARN_NO_EFFECT "not supported yet: the field is stored but has no effect"
 #define TT_WARN_NO_START  "not supported yet: the pod's containers will not start"
-#define TT_WARN_NO_LIMIT  "not supported yet: more than this may be used"
-#define TT_WARN_NO_BOUND  "the node has to have this much free at first; more may be used later"
-#define TT_WARN_NO_SINGLE "not supported yet: it counts as ReadWriteOnce"
+#define TT_WARN_NO_LIMIT  "not supported yet: this limit is not enforced"
+#define TT_WARN_NO_BOUND  "the node must have this much free space initially; usage is not limited"
+#define TT_WARN_NO_SINGLE "not supported yet: treated as ReadWriteOnce"
 
 /* Adds the warnings for an object of a built-in kind, including its pod spec or pod template.
  * warn_level is the Pod Security level that its namespace warns about. */

@@ -251,7 +251,7 @@ static yyjson_mut_val *fields_of_list(struct kinds_fields *ctx, struct kinds_pla
         struct item *item = &items.at[i];
         items.next = 0;
         if (item->key.len == 0) {
-            ctx->fault = tt_arena_printf(ctx->arena, "an item of %.*s lacks a key of the list",
+            ctx->fault = tt_arena_printf(ctx->arena, "an item of %.*s is missing a list key",
                                          TT_STR_ARG(at.field->name));
         } else if (find(&items, item->key) != item) {
             ctx->fault =

@@ -85,7 +85,7 @@ int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct 
         r = tt_strategic_merge(original->kind->type, original->doc, original->root, body, err);
         break;
     case TT_PATCH_APPLY:
-        return TT_FAIL(err, TT_EBADREQUEST, "a patch that is applied needs a manager (managed.h)");
+        return TT_FAIL(err, TT_EBADREQUEST, "an apply patch requires a field manager");
     }
     if (r == TT_OK) {
         r = tt_json_check(original->root, PATCHED_VALUES_MAX, err);

@@ -10,7 +10,7 @@
 #include "model/patch/field_set.h"
 
 enum { MESSAGE_SIZE_MAX = 16 << 10, ENTRIES_MAX = 64 };
-_Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_MAX, "all fit");
+_Static_assert(TT_MANAGED_APPLIERS_MAX + TT_MANAGED_UPDATERS_MAX + 2 <= ENTRIES_MAX, "all entries must fit");
 
 #define FIRST_MANAGER  "before-first-apply"
 #define OTHER_MANAGERS "ancient-changes"
@@ -40,7 +40,7 @@ static int too_large(struct tt_err *err)
 {
     return TT_FAIL(
         err, TT_ETOOLARGE,
-        "the object has too many fields for metadata.managedFields to say who owns them");
+        "the object has too many fields to track in metadata.managedFields");
 }
 
 yyjson_mut_val *tt_managed_get(const struct tt_object *object)
@@ -372,7 +372,7 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
     record_first(&o, object->root);
     yyjson_mut_val *own = find_entry(&o, manager->name, "Apply");
     if (own == NULL && count_of(&o, "Apply") >= TT_MANAGED_APPLIERS_MAX) {
-        return TT_FAIL(err, TT_EINVALID, "%d managers apply this object already",
+        return TT_FAIL(err, TT_EINVALID, "the object already has the maximum of %d apply managers",
                        TT_MANAGED_APPLIERS_MAX);
     }
     yyjson_mut_val *old = tt_json_copy(object->doc, object->root);
@@ -437,8 +437,7 @@ static int check_claimed(yyjson_mut_val *claimed, struct tt_err *err)
     }
     return ok ? TT_OK
               : TT_FAIL(err, TT_EINVALID,
-                        "metadata.managedFields: Invalid value: at most %d entries, each with an "
-                        "operation (Apply or Update), a manager of at most %d bytes and fieldsV1",
+                        "metadata.managedFields: Invalid value: must have at most %d entries, each with an operation (Apply or Update), a manager of at most %d bytes and fieldsV1",
                         ENTRIES_MAX, TT_MANAGER_SIZE_MAX);
 }
 

@@ -431,7 +431,7 @@ int tt_strategic_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_m
 {
     struct merge m = {.doc = doc, .err = err};
     if (!yyjson_mut_is_obj(target) || !yyjson_mut_is_obj(patch)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a strategic merge patch is an object");
+        return TT_FAIL(err, TT_EBADREQUEST, "a strategic merge patch must be an object");
     }
     return merge_object(&m, type, target, patch);
 }

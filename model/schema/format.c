@@ -309,8 +309,7 @@ static const char *format_network(struct tt_str text)
     uint32_t address;
     return tt_ipv4_parse(text, &address) || tt_cidr_parse(text, &network) || is_ipv6_network(text)
                ? NULL
-               : "must be an address or a network in its shortest form, (e.g. 10.9.8.7, "
-                 "10.9.0.0/16 or 2001:db8::/32)";
+               : "must be an address or a network in canonical form (e.g. 10.9.8.7, 10.9.0.0/16 or 2001:db8::/32)";
 }
 
 /* Accepts HOST:PORT or [V6]:PORT. */
@@ -329,7 +328,7 @@ static const char *format_host_port(struct tt_str text)
         fits = is_name_char(host.ptr[i]);
     }
     fits = fits && tt_str_to_u64(tt_str_skip(text, colon), &port) && port > 0 && port <= UINT16_MAX;
-    return fits ? NULL : "must be HOST:PORT, (e.g. 10.9.8.7:9999 or lb.example.com:9999)";
+    return fits ? NULL : "must be HOST:PORT (e.g. 10.9.8.7:9999 or lb.example.com:9999)";
 }
 
 static const char *format_sha256(struct tt_str text)
@@ -338,7 +337,7 @@ static const char *format_sha256(struct tt_str text)
     return text.len == 2 * sizeof digest &&
                    tt_hex_decode(text, digest, sizeof digest) == (ptrdiff_t)sizeof digest
                ? NULL
-               : "must be a SHA-256 in hex: 64 digits, as sha256sum prints it";
+               : "must be a SHA-256 digest of 64 hex digits, as printed by sha256sum";
 }
 
 /* Accepts an HTTP URL without credentials or a query, because the client adds those. */
@@ -353,8 +352,7 @@ static const char *format_http_endpoint(struct tt_str text)
         fits = is_name_char(rest.ptr[i]) || (rest.ptr[i] != '\0' && strchr(":/%$~", rest.ptr[i]));
     }
     return fits ? NULL
-                : "must be an http or https URL without user, query and fragment, (e.g. "
-                  "https://functions.example.com:3001)";
+                : "must be an http or https URL without credentials, query or fragment (e.g. https://functions.example.com:3001)";
 }
 
 static const struct {

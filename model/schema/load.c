@@ -57,7 +57,7 @@ static int fill_type(struct loader *l, struct tt_type *type, yyjson_val *body);
 
 static int full(struct loader *l)
 {
-    return TT_FAIL(l->err, TT_ETOOLARGE, "schema %s: larger than a unit may be", l->file);
+    return TT_FAIL(l->err, TT_ETOOLARGE, "schema %s: exceeds the size limit of a unit", l->file);
 }
 
 static int bad(struct loader *l, struct tt_str what, const char *why)
@@ -544,7 +544,7 @@ static int load_all(struct loader *l, const struct kinds_source *sources, size_t
     kinds_unit_sort(l->unit);
     for (size_t i = 1; r == TT_OK && i < l->unit->type_count; i++) {
         if (cmp_type(&l->unit->types[i - 1], &l->unit->types[i]) == 0) {
-            r = bad(l, l->unit->types[i]->name, "is there twice");
+            r = bad(l, l->unit->types[i]->name, "is defined twice");
         }
     }
     uint64_t fingerprint = 0;

@@ -190,7 +190,7 @@ int kinds_registry_of(const struct tt_embedded_file *files, size_t count,
     if (pthread_mutex_init(&registry->lock, NULL) != 0) {
         tt_free(registry);
         kinds_unit_free(unit);
-        return TT_FAIL(err, TT_EINTERNAL, "no mutex for the registry of kinds");
+        return TT_FAIL(err, TT_EINTERNAL, "cannot create the mutex of the kind registry");
     }
     registry->refs = 1;
     struct tt_kinds *kinds = snapshot_new(registry, unit, unit->kind_count);
@@ -347,7 +347,7 @@ static struct defined *define_all(struct tt_registry *registry,
         all[i] = (struct defined){.name = tt_str_xdup(definitions[i].name),
                                   .revision = definitions[i].revision};
         (void)snprintf(all[i].problem, sizeof all[i].problem,
-                       "a cluster may have %d definitions of %d MiB together", TT_DEFINITIONS_MAX,
+                       "a cluster can have at most %d definitions with a total of %d MiB", TT_DEFINITIONS_MAX,
                        TT_DEFINITIONS_SIZE_MAX >> 20);
     }
     return all;

@@ -30,7 +30,7 @@ int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref 
         return r;
     }
     if (!world->text(world->ctx, *ret_item, world->arena, &text)) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s cannot be opened: its key is missing",
+        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt %.*s: its encryption key is missing",
                        TT_STR_ARG((*ret_item)->key));
     }
     r = tt_renames_read(world->arena, text, &doc, err);
@@ -159,7 +159,7 @@ static int make_wish(const struct tt_stack_world *world, struct tt_step *step, s
 static const char *keep_message(const struct tt_stack_world *world, struct tt_str message)
 {
     const char *text = tt_arena_strndup(world->arena, message.ptr, message.len);
-    return text != NULL ? text : "there is no room to say why";
+    return text != NULL ? text : "the reason exceeds the size limit";
 }
 
 static struct tt_str applied_of(yyjson_val *object)
@@ -195,16 +195,15 @@ static const char *why_not_replace(const struct tt_stack_world *world, const str
     if (is_plain(world)) {
         after = " cannot be changed: delete the object first";
     } else if (step->is_adoption) {
-        after = " cannot be changed, and what is no stack's is not deleted to take it over: write "
-                "it as it is there, or delete the object first";
+        after = " cannot be changed, and adoption never deletes an object: match the existing value, or delete the object first";
     } else if (step->part->is_protected) {
-        before = "it is protected, and the change of ";
-        after = " would replace it: undo the change, or set protect: false first";
+        before = "the resource is protected, and changing ";
+        after = " would replace it: revert the change, or set protect: false first";
     } else {
         return NULL;
     }
     const char *text = tt_arena_printf(world->arena, "%s%s%s", before, fields, after);
-    return text != NULL ? text : "it may not be replaced";
+    return text != NULL ? text : "the object cannot be replaced";
 }
 
 /* Makes the change a REPLACE, or rejects it. `fields` names the fields that force the
@@ -345,15 +344,13 @@ static void refuse_foreign(const struct tt_stack_world *world, struct tt_step *s
     step->kind = TT_STEP_REFUSED;
     step->why = is_owned(world, step->stored)
                     ? tt_arena_printf(world->arena,
-                                      "%s belongs to the stack %.*s: take it out "
-                                      "there first (deletionPolicy: Retain leaves it in place)",
+                                      "%s belongs to the stack %.*s: remove it from that stack first (deletionPolicy: Retain keeps the object)",
                                       kind, TT_STR_ARG(owner))
                     : tt_arena_printf(world->arena,
-                                      "%s is there already and is no stack's: adopt: "
-                                      "true takes it over",
+                                      "%s already exists and belongs to no stack: set adopt: true to adopt it",
                                       kind);
     if (step->why == NULL) {
-        step->why = "the object is another's";
+        step->why = "the object is not owned by this stack";
     }
 }
 
@@ -538,12 +535,11 @@ int tt_step_foresee(const struct tt_stack_world *world, struct tt_step *step, st
         return TT_OK;
     }
     if (why_not_replace(world, step, "") != NULL) {
-        tt_buf_c(&fields, " cannot be changed, and it may not be replaced: this fails if what is "
-                          "known later differs");
+        tt_buf_c(&fields, " cannot be changed, and replacement is not allowed: this fails if the value known after apply differs");
         step->why = keep_message(world, tt_buf_view(&fields));
         return TT_OK;
     }
-    tt_buf_c(&fields, ", unless what is known later is as before");
+    tt_buf_c(&fields, ", unless the value known after apply is unchanged");
     return replace_for(world, step, tt_buf_view(&fields), err);
 }
 

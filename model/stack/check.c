@@ -114,8 +114,7 @@ static int count_filled(struct check *check, struct tt_err *err)
     return *check->filled <= FILLED_MAX
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE,
-                         "spec: with its parameters filled in, the stack takes more than %d MiB: "
-                         "make several stacks of it",
+                         "spec: the stack exceeds %d MiB after parameter interpolation: split it into several stacks",
                          FILLED_MAX >> 20);
 }
 

@@ -287,7 +287,7 @@ static void compare(struct walk *walk, const struct tt_type *type, struct both v
 static bool hash_more(const struct tt_buf *more, char ret_text[TT_DIFF_HASH_TEXT_SIZE])
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
-    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1, "two digits a byte");
+    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1, "two hex digits per byte");
     if (!tt_buf_ok(more) || SHA256((const uint8_t *)more->ptr, more->len, hash) == NULL) {
         return false;
     }

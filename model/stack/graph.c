@@ -90,8 +90,7 @@ int tt_graph_index(struct tt_graph *graph, struct tt_err *err)
         uint32_t *slot = object_slot_of(graph, &part->ref);
         if (*slot != 0) {
             return TT_FAIL(err, TT_EINVALID,
-                           "the resources %.*s and %.*s are the same object, %.*s: give one of "
-                           "them another name",
+                           "the resources %.*s and %.*s are the same object, %.*s: rename one of them",
                            TT_STR_ARG(graph->parts[*slot - 1].name), TT_STR_ARG(part->name),
                            TT_STR_ARG(part->ref.name));
         }
@@ -171,7 +170,7 @@ const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str 
 static const char *refusal_of(const struct tt_kind *kind)
 {
     if (kind == NULL) {
-        return "there is no such kind";
+        return "unknown kind";
     }
     const char *rejection = tt_kind_hooks(kind)->stack_rejection;
     if (rejection != NULL) {
@@ -179,7 +178,7 @@ static const char *refusal_of(const struct tt_kind *kind)
     }
     return tt_kind_has_verb(kind, TT_STR("create")) && tt_kind_has_verb(kind, TT_STR("delete"))
                ? NULL
-               : "they are not kept";
+               : "objects of this kind are not stored";
 }
 
 static void part_issue(struct reader *reader, enum tt_issue_kind kind, const char *field,
@@ -206,11 +205,11 @@ static void place_part(struct reader *reader, struct tt_part *part)
     struct tt_str ns = tt_json_get_str(part->object, "metadata.namespace");
     if (has_references(name) || has_references(ns)) {
         part_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata",
-                   "name and namespace cannot hold references", name);
+                   "name and namespace cannot contain references", name);
     }
     if (!part->kind->namespaced && ns.len > 0) {
         part_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata.namespace",
-                   "objects of this kind lie in no namespace", ns);
+                   "this kind is cluster-scoped", ns);
     }
     part->ref = (struct tt_object_ref){part->kind->group, part->kind->plural, TT_STR(""), name};
     if (part->kind->namespaced) {
@@ -334,16 +333,15 @@ static int found_reference(void *ctx, struct tt_str text, const struct tt_field_
     struct tt_reference reference;
     if (!tt_reference_parse(text, &reference)) {
         issue_at(reader, path, text,
-                 "is no reference: write NAME.FIELD, parameters.NAME or KIND/NAME:FIELD; $${ is "
-                 "the text ${ itself");
+                 "invalid reference: use NAME.FIELD, parameters.NAME or KIND/NAME:FIELD; write $${ for a literal ${");
     } else if (reference.kind == TT_REFERENCE_PARAMETER &&
                yyjson_obj_getn(reader->graph->parameters, reference.name.ptr, reference.name.len) ==
                    NULL) {
-        issue_at(reader, path, text, "there is no such parameter in spec.parameters");
+        issue_at(reader, path, text, "no such parameter in spec.parameters");
     } else if (reference.kind == TT_REFERENCE_PART) {
         const struct tt_part *part = tt_graph_part(reader->graph, reference.name);
         if (part == NULL) {
-            issue_at(reader, path, text, "there is no resource of this name; $${ is the text ${");
+            issue_at(reader, path, text, "no such resource; write $${ for a literal ${");
         } else {
             add_edge(reader, (uint32_t)(part - reader->graph->parts));
         }
@@ -372,7 +370,7 @@ static void read_edges(struct reader *reader, yyjson_val *val, struct tt_part *p
     {
         const struct tt_part *needed = tt_graph_part(reader->graph, tt_json_str_of(name));
         if (needed == NULL) {
-            issue_at(reader, &here, tt_json_str_of(name), "there is no resource of this name");
+            issue_at(reader, &here, tt_json_str_of(name), "no such resource");
         } else {
             add_edge(reader, (uint32_t)(needed - reader->graph->parts));
         }
@@ -419,7 +417,7 @@ static void tell_cycle(struct reader *reader, const uint32_t *left)
     tt_buf_init(&text, CYCLE_TEXT_MAX);
     do {
         uint32_t next = need_left(graph, left, at);
-        tt_buf_printf(&text, "%s%.*s needs %.*s", at != first ? ", " : "",
+        tt_buf_printf(&text, "%s%.*s depends on %.*s", at != first ? ", " : "",
                       TT_STR_ARG(graph->parts[at].name), TT_STR_ARG(graph->parts[next].name));
         at = next;
     } while (at != first && ++shown < CYCLE_SHOWN_MAX);
@@ -532,7 +530,7 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     struct reader reader = {.graph = &graph, .issues = issues};
     size_t count = yyjson_arr_size(list), i, n;
     if (count > TT_STACK_PARTS_MAX) {
-        return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu, at most %d are allowed", count,
+        return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed", count,
                        TT_STACK_PARTS_MAX);
     }
     if (!make_room(&reader, (uint32_t)count)) {

@@ -60,17 +60,17 @@ static const char *type_name(const struct tt_type *type)
     static const char *const names[] = {[TT_TYPE_OBJECT] = "an object",
                                         [TT_TYPE_LIST] = "a list",
                                         [TT_TYPE_MAP] = "a map",
-                                        [TT_TYPE_STRING] = "a text",
-                                        [TT_TYPE_INT32] = "a whole number",
-                                        [TT_TYPE_INT64] = "a whole number",
-                                        [TT_TYPE_BOOL] = "true or false",
+                                        [TT_TYPE_STRING] = "a string",
+                                        [TT_TYPE_INT32] = "an integer",
+                                        [TT_TYPE_INT64] = "an integer",
+                                        [TT_TYPE_BOOL] = "a boolean",
                                         [TT_TYPE_NUMBER] = "a number",
                                         [TT_TYPE_QUANTITY] = "a quantity",
-                                        [TT_TYPE_INT_OR_STRING] = "a number or text",
+                                        [TT_TYPE_INT_OR_STRING] = "an integer or string",
                                         [TT_TYPE_TIME] = "a time",
                                         [TT_TYPE_MICRO_TIME] = "a time",
                                         [TT_TYPE_DURATION] = "a duration",
-                                        [TT_TYPE_BYTES] = "bytes in base64",
+                                        [TT_TYPE_BYTES] = "base64 bytes",
                                         [TT_TYPE_ANY] = "any value"};
     return names[type->kind];
 }
@@ -142,7 +142,7 @@ static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_va
     yyjson_val *root = NULL;
     int r = TT_OK;
     if (!source_of(fill->graph, text, &source)) {
-        return TT_FAIL(err, TT_EINVALID, "${%.*s} leads nowhere",
+        return TT_FAIL(err, TT_EINVALID, "${%.*s} cannot be resolved",
                        TT_STR_ARG(tt_str_head(text, SHOWN_MAX)));
     }
     if (source.kind == NULL) {
@@ -185,15 +185,15 @@ static const char *leak_of(const struct source *source, const struct place *plac
     }
     if (tt_kind_is_stack(source->kind)) {
         return is_named && tt_str_eq_c(first, "status") ? NULL
-                                                        : "of a Stack only status can be used";
+                                                        : "only the status of a Stack can be referenced";
     }
     if (!tt_kind_behaviour(source->kind)->is_sealed ||
         (place->kind != NULL && tt_kind_holds_secrets(place->kind))) {
         return NULL;
     }
     return tt_kind_holds_secrets(source->kind)
-               ? "what a Secret holds can only go into another Secret"
-               : "it may hold Secrets, and so can only go into a Secret";
+               ? "Secret data can only be used in another Secret"
+               : "this kind may contain Secrets, so it can only be used in a Secret";
 }
 
 static int found_open(void *ctx, struct tt_str reference, const struct tt_field_path *path)
@@ -218,7 +218,7 @@ static const struct tt_type *check_reference(struct tt_fill *fill, struct tt_str
 {
     struct source source;
     if (!source_of(fill->graph, text, &source)) {
-        issue(fill, place, text, "leads nowhere", "");
+        issue(fill, place, text, "cannot be resolved", "");
         fill->unknown_count++;
         return NULL;
     }
@@ -227,7 +227,7 @@ static const struct tt_type *check_reference(struct tt_fill *fill, struct tt_str
         issue(fill, place, text, leak, "");
     }
     if (place->kind != NULL && tt_str_eq_c(place->kind->group, "rbac.authorization.k8s.io")) {
-        issue(fill, place, text, "rights are written out, so that they can be checked", "");
+        issue(fill, place, text, "RBAC objects cannot contain references, because their permissions must be checked", "");
     }
     if (source.kind == NULL) {
         fill->unknown_count += is_open(source.value);
@@ -238,7 +238,7 @@ static const struct tt_type *check_reference(struct tt_fill *fill, struct tt_str
     tt_buf_init(&path, TT_JSON_SIZE_MAX);
     const struct tt_type *type = tt_path_type(source.kind->type, current_path(&source, &path));
     if (type == NULL) {
-        issue(fill, place, text, "there is no such field in a ",
+        issue(fill, place, text, "no such field in a ",
               tt_arena_printf(fill->issues->arena, "%.*s", TT_STR_ARG(source.kind->kind)));
     }
     return type;
@@ -291,10 +291,10 @@ static bool check_text(struct tt_fill *fill, struct tt_str text, const struct pl
         }
         if (is_whole && !fits(type, place->type)) {
             issue(fill, place, piece, type_name(type),
-                  tt_arena_printf(fill->issues->arena, ", and the field wants %s",
+                  tt_arena_printf(fill->issues->arena, ", but the field requires %s",
                                   type_name(place->type)));
         } else if (!is_whole && !is_scalar(type)) {
-            issue(fill, place, piece, type_name(type), " cannot stand inside of a text");
+            issue(fill, place, piece, type_name(type), " cannot be used inside a string");
         }
     }
     return fill->unknown_count > before;
@@ -318,7 +318,7 @@ static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference
                   struct tt_err *err)
 {
     if (yyjson_is_ctn(value)) {
-        return TT_FAIL(err, TT_EINVALID, "${%.*s} is no text or number and stands inside of a text",
+        return TT_FAIL(err, TT_EINVALID, "${%.*s} is not a string or number and cannot be used inside a string",
                        TT_STR_ARG(tt_str_head(reference, SHOWN_MAX)));
     }
     if (yyjson_is_str(value)) {

@@ -91,7 +91,7 @@ static int read_rows(const struct rows *rows, struct tt_arena *arena,
         const struct tt_item *item = next_row(rows, scan);
         TT_ASSERT(item != NULL); /* versions are immutable */
         if (!read_row(arena, item, rows->from.len, &inventory.items[inventory.count])) {
-            return TT_FAIL(err, TT_ECORRUPT, "the row %.*s cannot be read", TT_STR_ARG(item->key));
+            return TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s", TT_STR_ARG(item->key));
         }
     }
     *ret_inventory = inventory;
@@ -134,7 +134,7 @@ int tt_holding_get(const struct tt_version *version, struct tt_arena *arena,
     *ret_holding = (struct tt_holding){0};
     return item == NULL || read_row(arena, item, prefix_size, ret_holding)
                ? TT_OK
-               : TT_FAIL(err, TT_ECORRUPT, "the row %.*s cannot be read", TT_STR_ARG(item->key));
+               : TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s", TT_STR_ARG(item->key));
 }
 
 int tt_inventory_place(const struct tt_version *version, struct tt_arena *arena,

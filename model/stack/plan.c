@@ -208,7 +208,7 @@ static int plan_inner(struct planner *planner, const struct tt_step *step, yyjso
     }
     int r = planner->depth < DEPTH_MAX
                 ? read_graph(planner, &stack, NULL, err)
-                : TT_FAIL(err, TT_EINVALID, "stacks lie in each other %d deep", DEPTH_MAX);
+                : TT_FAIL(err, TT_EINVALID, "stacks are nested more than %d levels deep", DEPTH_MAX);
     if (r != TT_OK) {
         return r;
     }
@@ -312,8 +312,7 @@ static void tell_if_missed(const struct planner *planner, const struct tt_stack_
          tt_future_was_missed(&planner->future, &stack))) {
         const char *why = tt_arena_printf(
             planner->scratch,
-            "%s%sa stack before it may use this, and is planned without the change: "
-            "put that stack behind it",
+            "%s%san earlier stack may use this object and was planned without the change: list that stack after this one",
             step->why != NULL ? step->why : "", step->why != NULL ? "; " : "");
         step->why = why != NULL ? why : step->why;
     }
@@ -422,7 +421,7 @@ static int read_object(const struct planner *planner, yyjson_val *object, size_t
     *ret_part = (struct tt_part){.object = object,
                                  .kind = tt_kinds_kind(planner->source->kinds, version, kind)};
     if (ret_part->kind == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST, "objects[%zu]: there is no kind \"%.*s\" in \"%.*s\"",
+        return TT_FAIL(err, TT_EBADREQUEST, "objects[%zu]: unknown kind \"%.*s\" in \"%.*s\"",
                        index, TT_STR_ARG(tt_str_head(kind, 64)),
                        TT_STR_ARG(tt_str_head(version, 64)));
     }
@@ -580,7 +579,7 @@ int tt_plan_make(const struct tt_plan_source *source, yyjson_mut_doc *doc,
     tt_arena_hold_secret(keep);
     tt_arena_hold_secret(scratch);
     if (yyjson_arr_size(source->objects) + yyjson_arr_size(source->stacks) > TT_PLAN_OBJECTS_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a plan has at most %d objects", TT_PLAN_OBJECTS_MAX);
+        return TT_FAIL(err, TT_EBADREQUEST, "a plan can have at most %d objects", TT_PLAN_OBJECTS_MAX);
     }
     yyjson_arr_foreach(source->stacks, i, n, object)
     {

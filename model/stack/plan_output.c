@@ -205,8 +205,8 @@ int tt_lines_add_step(struct tt_lines *lines, const struct tt_stack_world *world
                            .successor = step->successor};
     int r = TT_OK;
     if (step->kind == TT_STEP_UPDATE && line.why == NULL) {
-        line.why = step->is_adoption ? "it is there already and is taken over"
-                   : step->is_drift  ? "somebody else changed it"
+        line.why = step->is_adoption ? "the object already exists and will be adopted"
+                   : step->is_drift  ? "changed outside the stack"
                                      : NULL;
     }
     if (tt_step_is_changing(step)) {

@@ -91,8 +91,7 @@ static int see_part(const struct tt_stay_edit *edit, const struct tt_inventory *
     }
     if (part->is_protected && edit->is_users) { /* a successor, which no spec names */
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "stacks." TT_STACK_GROUP ": its resource %.*s is protected, and this would "
-                       "delete %.*s: set protect: false first",
+                       "stacks." TT_STACK_GROUP ": resource %.*s is protected, and this change would delete %.*s: set protect: false first",
                        TT_STR_ARG(part->name), TT_STR_ARG(holding->ref.name));
     }
     if (part->is_retained && !holding->is_retained) {
@@ -146,8 +145,7 @@ int tt_stay_note(const struct tt_stay_edit *edit, const struct tt_object *old,
     }
     if (r == TT_OK && (!tt_buf_ok(&note) || !put_note(object, tt_buf_view(&note)))) {
         return TT_FAIL(err, TT_ETOOLARGE,
-                       "too many resources that are to stay leave the stack at once: take them out "
-                       "in several steps");
+                       "too many retained resources are removed from the stack at once: remove them in several steps");
     }
     return r;
 }

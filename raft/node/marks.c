@@ -94,7 +94,7 @@ int tt_marks_load(const struct tt_disk *disk, const char *dir, const char *clust
     const uint8_t *in = (const uint8_t *)bytes.ptr;
     if (r != TT_OK || bytes.len != MARKS_SIZE || tt_le64_get(in) != MARKS_MAGIC ||
         tt_le32_get(in + MARKS_SIZE - 4) != tt_crc32c(0, in, MARKS_SIZE - 4)) {
-        return TT_FAIL(err, TT_ECORRUPT, "%s is damaged", path);
+        return TT_FAIL(err, TT_ECORRUPT, "%s is corrupt", path);
     }
     head_put(head, cluster_id);
     if (memcmp(in, head, sizeof head) == 0) {

@@ -68,13 +68,13 @@ static bool text_valid(const char *text, size_t size)
 static int member_check(const struct tt_member *member, struct tt_err *err)
 {
     if (member->id == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a server's id is above 0");
+        return TT_FAIL(err, TT_EBADREQUEST, "a server ID must be greater than 0");
     }
     if (!text_valid(member->name, sizeof member->name)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "server %" PRIu64 ": bad name", member->id);
+        return TT_FAIL(err, TT_EBADREQUEST, "server %" PRIu64 ": invalid name", member->id);
     }
     if (!text_valid(member->peer_address, sizeof member->peer_address)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "server %s: bad peer address", member->name);
+        return TT_FAIL(err, TT_EBADREQUEST, "server %s: invalid peer address", member->name);
     }
     return 0;
 }
@@ -84,7 +84,7 @@ int tt_membership_encode(const struct tt_membership *membership, struct tt_bytes
 {
     TT_ASSERT(membership->count <= TT_MEMBERS_MAX);
     if (membership->count == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a configuration has at least one server");
+        return TT_FAIL(err, TT_EBADREQUEST, "a configuration must have at least one server");
     }
     struct raft_configuration raft;
     raft_configuration_init(&raft);
@@ -96,7 +96,7 @@ int tt_membership_encode(const struct tt_membership *membership, struct tt_bytes
         if (r == 0) {
             (void)snprintf(address, sizeof address, "%s@%s", member->name, member->peer_address);
             if (raft_configuration_add(&raft, member->id, address, role_to_raft(member->role))) {
-                r = TT_FAIL(err, TT_EEXISTS, "server %s is there twice", member->name);
+                r = TT_FAIL(err, TT_EEXISTS, "duplicate server %s", member->name);
             }
         }
     }
@@ -156,24 +156,24 @@ static int config_parse(struct tt_str *rest, struct tt_membership *ret, struct t
 {
     struct tt_str bytes = *rest;
     if (bytes.len < 1 + CONFIG_ID_SIZE || bytes.ptr[0] != CONFIG_VERSION) {
-        return TT_FAIL(err, TT_EPROTO, "configuration of %zu bytes: bad frame", bytes.len);
+        return TT_FAIL(err, TT_EPROTO, "configuration of %zu bytes: invalid header", bytes.len);
     }
     uint64_t count = tt_le64_get((const uint8_t *)bytes.ptr + 1);
     if (count == 0 || count > TT_MEMBERS_MAX) {
-        return TT_FAIL(err, TT_EPROTO, "configuration with %" PRIu64 " servers", count);
+        return TT_FAIL(err, TT_EPROTO, "configuration: %" PRIu64 " is an invalid server count", count);
     }
     struct tt_membership found = {.count = 0};
     bytes = tt_str_skip(bytes, 1 + CONFIG_ID_SIZE);
     for (; found.count < count; found.count++) {
         struct tt_member *member = &found.members[found.count];
         if (!config_parse_member(&bytes, member)) {
-            return TT_FAIL(err, TT_EPROTO, "configuration: bad server %zu", found.count);
+            return TT_FAIL(err, TT_EPROTO, "configuration: invalid server %zu", found.count);
         }
         for (size_t i = 0; i < found.count; i++) {
             if (found.members[i].id == member->id ||
                 strcmp(found.members[i].name, member->name) == 0 ||
                 strcmp(found.members[i].peer_address, member->peer_address) == 0) {
-                return TT_FAIL(err, TT_EPROTO, "configuration: server %s is there twice",
+                return TT_FAIL(err, TT_EPROTO, "configuration: duplicate server %s",
                                member->name);
             }
         }
@@ -181,7 +181,7 @@ static int config_parse(struct tt_str *rest, struct tt_membership *ret, struct t
     size_t size = rest->len - bytes.len;
     size_t padded = (size + CONFIG_ALIGN - 1) / CONFIG_ALIGN * CONFIG_ALIGN;
     if (padded > TT_MEMBERSHIP_SIZE_MAX || padded > rest->len) {
-        return TT_FAIL(err, TT_EPROTO, "configuration of %zu bytes: bad size", size);
+        return TT_FAIL(err, TT_EPROTO, "configuration of %zu bytes: invalid size", size);
     }
     *rest = tt_str_skip(*rest, padded);
     *ret = found;
@@ -196,7 +196,7 @@ int tt_membership_decode(struct tt_str bytes, struct tt_membership *ret, struct 
         return r;
     }
     if (bytes.len > 0) {
-        return TT_FAIL(err, TT_EPROTO, "configuration: %zu bytes too many", bytes.len);
+        return TT_FAIL(err, TT_EPROTO, "configuration: %zu trailing bytes", bytes.len);
     }
     *ret = found;
     return 0;
@@ -228,7 +228,7 @@ int tt_membership_to_raft(struct tt_str bytes, struct raft_configuration *ret, s
     struct raft_buffer buffer = {.base = (void *)(uintptr_t)bytes.ptr, .len = bytes.len};
     raft_configuration_init(ret);
     if (raft_configuration_decode(&buffer, ret) != 0) {
-        return TT_FAIL(err, TT_EPROTO, "configuration refused by libraft");
+        return TT_FAIL(err, TT_EPROTO, "configuration rejected by libraft");
     }
     TT_ASSERT(ret->n == checked.count);
     return 0;
@@ -279,7 +279,7 @@ static int newcomer_check(const struct tt_member *member, struct tt_err *err)
     int r = member_check(member, err);
     if (r == 0 && tt_identity_format("any", TT_IDENTITY_SERVER, tt_str_c(member->name), uri,
                                      sizeof uri, NULL) != 0) {
-        r = TT_FAIL(err, TT_EBADREQUEST, "server %s: a certificate's names are of [A-Za-z0-9._-]",
+        r = TT_FAIL(err, TT_EBADREQUEST, "server %s: the name may contain only [A-Za-z0-9._-]",
                     member->name);
     }
     return r == 0 ? tt_host_port_check(member->peer_address, err) : r;
@@ -293,13 +293,13 @@ int tt_membership_add(struct tt_membership *membership, const struct tt_member *
         return r;
     }
     if (membership->count == TT_MEMBERS_MAX) {
-        return TT_FAIL(err, TT_ECONFLICT, "a cluster has at most %d servers", (int)TT_MEMBERS_MAX);
+        return TT_FAIL(err, TT_ECONFLICT, "a cluster can have at most %d servers", (int)TT_MEMBERS_MAX);
     }
     for (size_t i = 0; i < membership->count; i++) {
         const struct tt_member *member = &membership->members[i];
         if (member->id == spare->id || strcmp(member->name, spare->name) == 0 ||
             strcmp(member->peer_address, spare->peer_address) == 0) {
-            return TT_FAIL(err, TT_EEXISTS, "server %s (id %" PRIu64 ") is a member already",
+            return TT_FAIL(err, TT_EEXISTS, "server %s (id %" PRIu64 ") is already a member",
                            member->name, member->id);
         }
     }
@@ -332,7 +332,7 @@ int tt_membership_promote(struct tt_membership *membership, uint64_t id, enum tt
     bool legal = (member->role == TT_ROLE_SPARE && role == TT_ROLE_STANDBY) ||
                  (member->role == TT_ROLE_STANDBY && role == TT_ROLE_VOTER);
     if (!legal) {
-        return TT_FAIL(err, TT_ECONFLICT, "server %s cannot go from role %d to %d", member->name,
+        return TT_FAIL(err, TT_ECONFLICT, "server %s cannot change from role %d to %d", member->name,
                        (int)member->role, (int)role);
     }
     member->role = role;

@@ -144,7 +144,7 @@ static bool append(struct tt_node *node, const struct tt_membership *next)
     tt_bytes_unref(bytes);
     if (!submitted) {
         if (node_alive(node)) {
-            end_with(node, TT_EUNAVAILABLE, "another change or a transfer is under way");
+            end_with(node, TT_EUNAVAILABLE, "another change or a transfer is in progress");
         }
         return false;
     }
@@ -202,7 +202,7 @@ static void promote(struct tt_node *node)
     if (!member) {
         end_with(node, TT_ENOTFOUND, "no such server");
     } else if (member->role == TT_ROLE_VOTER) {
-        end_with(node, TT_ECONFLICT, "it is a voter already");
+        end_with(node, TT_ECONFLICT, "the server is already a voter");
     } else if (member->role == TT_ROLE_STANDBY) {
         catch_up_begin(node);
     } else {
@@ -249,7 +249,7 @@ static void draining_turn(struct tt_node *node)
     struct membership_op *change = &node->change;
     uint64_t to = change->transfer_to != 0 ? change->transfer_to : furthest_voter(node);
     if (to == 0 || !node_peer_recent(node, to)) {
-        end_with(node, TT_EUNAVAILABLE, "no server that could take over is heard of");
+        end_with(node, TT_EUNAVAILABLE, "no reachable server can take over leadership");
         return;
     }
     uint64_t match = match_of(node, to);
@@ -259,7 +259,7 @@ static void draining_turn(struct tt_node *node)
         change->held_ms = node->now_ms;
     } else if (change->held_ms != 0 &&
                node->now_ms - change->held_ms >= node->config.election_timeout_ms) {
-        end_with(node, TT_EUNAVAILABLE, "the other server stores too slowly to take over");
+        end_with(node, TT_EUNAVAILABLE, "the target server persists entries too slowly to take over");
     }
 }
 
@@ -278,7 +278,7 @@ static void begin_transfer(struct tt_node *node)
     if (to == node->config.id) {
         end_with(node, 0, "");
     } else if (tt_membership_voter_count(&node->membership) < 2) {
-        end_with(node, TT_ECONFLICT, "it is the only voter: nobody else can lead");
+        end_with(node, TT_ECONFLICT, "this server is the only voter: no other server can lead");
     } else if (to != 0 && !tt_membership_is_voter(&node->membership, to)) {
         end_with(node, TT_ECONFLICT, "only a voter can lead");
     } else {
@@ -348,7 +348,7 @@ static void accept(struct tt_node *node, enum tt_change_kind kind, const struct 
     tt_sm_move(&change->sm, CHANGE_WAITING);
     int r = command ? fsm->check(fsm->ctx, tt_bytes_view(command), &err) : 0;
     if (r < 0 || (command && kind != TT_CHANGE_REMOVE)) {
-        end(node, r < 0 ? r : TT_FAIL(&err, TT_EBADREQUEST, "only a removal has a command"), &err);
+        end(node, r < 0 ? r : TT_FAIL(&err, TT_EBADREQUEST, "only a removal can carry a command"), &err);
     }
 }
 
@@ -406,12 +406,12 @@ void membership_op_add(struct tt_node *node, struct tt_change_op *op)
                op->member.id == node->config.id) {
         /* The leader disconnects the removed server, so the response could not arrive. */
         int code = TT_FAIL(&op->err, TT_ECONFLICT,
-                           "a server does not hear the answer to its own removal: ask another one");
+                           "a server cannot process its own removal: send the request to another server");
         node_out_change(node, op, code);
     } else if (node->lead_term == 0) {
         forward(node, op, deadline_ms);
     } else if (tt_sm_state(&change->sm) != CHANGE_IDLE) {
-        node_out_change(node, op, TT_FAIL(&op->err, TT_EBUSY, "another change is under way"));
+        node_out_change(node, op, TT_FAIL(&op->err, TT_EBUSY, "another change is in progress"));
     } else {
         change->op = op;
         accept(node, op->kind, &op->member, op->command ? tt_bytes_ref(op->command) : NULL,
@@ -425,12 +425,12 @@ void membership_op_forwarded(struct tt_node *node, uint64_t peer_id, const Tt__P
     struct tt_err err;
     tt_err_init(&err);
     if (node->lead_term == 0 || wire->kind == TT_CHANGE_SNAPSHOT) {
-        int code = TT_FAIL(&err, TT_ENOTLEADER, "this server does not lead");
+        int code = TT_FAIL(&err, TT_ENOTLEADER, "this server is not the leader");
         send_reply(node, peer_id, wire->request, wire->id, code, &err);
         return;
     }
     if (tt_sm_state(&change->sm) != CHANGE_IDLE) {
-        int code = TT_FAIL(&err, TT_EBUSY, "another change is under way");
+        int code = TT_FAIL(&err, TT_EBUSY, "another change is in progress");
         send_reply(node, peer_id, wire->request, wire->id, code, &err);
         return;
     }
@@ -487,7 +487,7 @@ static void catching_up_turn(struct tt_node *node)
     if (match == node->last_index || elapsed_ms < node->config.election_timeout_ms) {
         promote_step(node, TT_ROLE_VOTER);
     } else if (change->round == CHANGE_ROUNDS_MAX) {
-        end_with(node, TT_EUNAVAILABLE, "the server does not catch up");
+        end_with(node, TT_EUNAVAILABLE, "the server did not catch up");
     } else {
         change->round++;
         change->round_index = node->last_index;
@@ -505,7 +505,7 @@ static void transferring_turn(struct tt_node *node)
     if (change->tries < CHANGE_TRANSFER_TRIES) {
         transfer(node, change->transfer_to);
     } else {
-        end_with(node, TT_EUNAVAILABLE, "the other server did not take over in time");
+        end_with(node, TT_EUNAVAILABLE, "the target server did not become leader in time");
     }
 }
 
@@ -514,12 +514,12 @@ static void expire(struct tt_node *node)
     struct membership_op *change = &node->change;
     uint32_t state = tt_sm_state(&change->sm);
     if (state != CHANGE_IDLE && change->deadline_ms <= node->now_ms) {
-        end_with(node, change->index > 0 ? TT_ETIMEOUT : TT_EUNAVAILABLE, "not done in time");
+        end_with(node, change->index > 0 ? TT_ETIMEOUT : TT_EUNAVAILABLE, "the change timed out");
     }
     for (size_t i = 0; i < CHANGE_FORWARDED_MAX; i++) {
         if (change->forwarded[i].op && change->forwarded[i].deadline_ms <= node->now_ms) {
             struct tt_change_op *op = TT_TAKE(change->forwarded[i].op);
-            node_out_change(node, op, TT_FAIL(&op->err, TT_ETIMEOUT, "no answer of the leader"));
+            node_out_change(node, op, TT_FAIL(&op->err, TT_ETIMEOUT, "no response from the leader"));
         }
     }
 }
@@ -561,7 +561,7 @@ void membership_op_applied(struct tt_node *node, uint64_t index, uint64_t term)
         return;
     }
     if (term != node->lead_term) {
-        end_with(node, TT_EUNAVAILABLE, "another leader's entry took its place");
+        end_with(node, TT_EUNAVAILABLE, "another leader's entry replaced the change");
         return;
     }
     const struct tt_member *member = tt_membership_get(&node->membership, change->member.id);
@@ -580,7 +580,7 @@ void membership_op_leadership_lost(struct tt_node *node)
         break;
     case CHANGE_TRANSFERRING:
         if (change->kind == TT_CHANGE_REMOVE) {
-            end_with(node, TT_ENOTLEADER, "it led: leadership was handed over, ask again");
+            end_with(node, TT_ENOTLEADER, "the server was the leader and has transferred leadership: retry");
             break;
         }
         end_with(node, 0, ""); /* the status shows the new leader */
@@ -605,16 +605,16 @@ void membership_op_stop(struct tt_node *node)
 {
     struct membership_op *change = &node->change;
     if (tt_sm_state(&change->sm) != CHANGE_IDLE) {
-        end_with(node, TT_ECLOSED, "the server stops");
+        end_with(node, TT_ECLOSED, "the server is stopping");
     }
     if (node->snapshot_op) {
         struct tt_change_op *op = TT_TAKE(node->snapshot_op);
-        node_out_change(node, op, TT_FAIL(&op->err, TT_ECLOSED, "the server stops"));
+        node_out_change(node, op, TT_FAIL(&op->err, TT_ECLOSED, "the server is stopping"));
     }
     for (size_t i = 0; i < CHANGE_FORWARDED_MAX; i++) {
         struct tt_change_op *op = TT_TAKE(change->forwarded[i].op);
         if (op) {
-            node_out_change(node, op, TT_FAIL(&op->err, TT_ETIMEOUT, "the server stops"));
+            node_out_change(node, op, TT_FAIL(&op->err, TT_ETIMEOUT, "the server is stopping"));
         }
     }
 }

@@ -301,15 +301,15 @@ void tt_node_receive(struct tt_node *node, uint64_t peer_id, struct tt_bytes *fr
     const struct tt_member *member = node_member(node, peer_id);
     struct node_peer *peer = member ? node_peer(node, peer_id) : NULL;
     int r = peer ? peer_decode(node->cluster, frame, &message, &attachment, &err)
-                 : TT_FAIL(&err, TT_EFORBIDDEN, "it is no member");
+                 : TT_FAIL(&err, TT_EFORBIDDEN, "the sender is not a member");
     if (r == 0 && !node_may_say(node, peer_id, message)) {
-        r = TT_FAIL(&err, TT_EFORBIDDEN, "a message of type %d is not for its role",
+        r = TT_FAIL(&err, TT_EFORBIDDEN, "message type %d is not allowed for the sender's role",
                     (int)message->body_case);
     }
     /* A spare has no log to lose and has received no binding vote or acknowledgement, so its
      * watermarks are ignored. */
     if (r == 0 && member->role != TT_ROLE_SPARE && !node_marks_admit(node, peer_id, message)) {
-        r = TT_FAIL(&err, TT_ECONFLICT, "one of the two disks holds an older copy");
+        r = TT_FAIL(&err, TT_ECONFLICT, "this server's or the sender's disk was rolled back");
     }
     if (r == 0) {
         peer->heard_ms = node->now_ms;

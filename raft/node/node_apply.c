@@ -57,7 +57,7 @@ static bool apply_commands(struct tt_node *node, const struct tt_wal_entry *entr
         }
     }
     if (more < 0) {
-        (void)TT_FAIL(&err, TT_ECORRUPT, "bad packing");
+        (void)TT_FAIL(&err, TT_ECORRUPT, "invalid batch encoding");
         apply_fault(node, &err, TT_ECORRUPT, entry->index);
         return false;
     }
@@ -211,9 +211,7 @@ static void hash_contradicted(struct tt_node *node, uint64_t index)
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECORRUPT,
-                  "state at index %" PRIu64 " differs from that of a majority: remove this server "
-                  "from the cluster, empty its data directory and add it anew "
-                  "(docs/ops/recovery.md)",
+                  "state at index %" PRIu64 " differs from the quorum's: remove this server from the cluster, empty its data directory and add it again (docs/ops/recovery.md)",
                   index);
     node_fault(node, &err);
 }
@@ -237,8 +235,7 @@ static void hash_judge(struct tt_node *node, uint64_t index)
             continue;
         }
         TT_LOG(TT_LOG_ERROR, "raft",
-               "another member stores something else than this one: whom a majority contradicts "
-               "ends by itself (docs/ops/recovery.md)",
+               "another member's state hash differs from this one's: the member that disagrees with the quorum will stop (docs/ops/recovery.md)",
                TT_F_U64("index", index), TT_F_U64("peer", peer->id));
         if (hash_votes(node, index, peer->hash, own) > voters / 2) {
             hash_contradicted(node, index);

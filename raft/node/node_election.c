@@ -62,7 +62,7 @@ void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id)
         !tt_membership_is_voter(&node->membership, node->config.id)) {
         return;
     }
-    TT_LOG(TT_LOG_INFO, "raft", "the leader's process is gone", TT_F_U64("peer", peer_id));
+    TT_LOG(TT_LOG_INFO, "raft", "the leader's process has exited", TT_F_U64("peer", peer_id));
     /* Give a leader that is still alive time to send its next heartbeat. */
     begin(node, peer_id, node->config.heartbeat_ms + EARLY_DOUBT_MS);
 }

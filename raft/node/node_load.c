@@ -40,7 +40,7 @@ int tt_node_load(struct tt_wal *wal, const struct tt_node_snapshot *snapshot,
         struct tt_wal_entry *entry = &entries[i];
         entry->index = first + i;
         if (!tt_wal_entry_info(wal, entry->index, &entry->term, &entry->type)) {
-            r = TT_FAIL(err, TT_EINTERNAL, "log does not know its entry %" PRIu64, entry->index);
+            r = TT_FAIL(err, TT_EINTERNAL, "the log has no entry %" PRIu64, entry->index);
         } else if (entry->type == RAFT_CHANGE) {
             r = read_config(wal, entry, err);
         }

@@ -185,7 +185,7 @@ static bool check_committed(struct tt_node *node, uint64_t first)
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECORRUPT,
-                  "a leader replaces entry %" PRIu64 ", committed up to %" PRIu64, first,
+                  "the leader tried to replace entry %" PRIu64 ", but the commit index is %" PRIu64, first,
                   node->commit_index);
     node_fault(node, &err);
     return false;

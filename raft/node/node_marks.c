@@ -46,10 +46,7 @@ static void end_forgetful(struct tt_node *node, uint64_t peer_id, const Tt__Peer
     struct tt_err err;
     tt_err_init(&err);
     (void)TT_FAIL(&err, TT_ECONFLICT,
-                  "this data directory is an older copy: it ends at entry %" PRIu64
-                  " of term %" PRIu64 ", member %" PRIu64 " has heard %" PRIu64 " of term %" PRIu64
-                  "; put the newest back, or remove %s, empty the directory and add it anew "
-                  "(docs/ops/recovery.md)",
+                  "stale data directory: it ends at entry %" PRIu64 " of term %" PRIu64 ", but member %" PRIu64 " has seen %" PRIu64 " of term %" PRIu64 "; restore the newest copy, or remove %s, empty the directory and re-add it (docs/ops/recovery.md)",
                   node->own_stored, node->hard_term, peer_id, message->observed_kept,
                   message->observed_ballot / 2, node->config.name);
     node_fault(node, &err);

@@ -17,7 +17,7 @@
 #include "base/log.h"
 
 enum { SOURCES_MAX = 3 };
-_Static_assert(SOURCES_MAX *TT_MEMBERS_MAX < TT_MARKS_MAX, "a mark for each, and for who comes");
+_Static_assert(SOURCES_MAX *TT_MEMBERS_MAX < TT_MARKS_MAX, "a watermark for each known member, and one spare slot");
 
 /* Collects the configurations that currently apply, the committed one first. */
 static size_t sources(const struct tt_node *node, const struct tt_membership *out[SOURCES_MAX])
@@ -125,7 +125,7 @@ void node_members_told(struct tt_node *node, struct node_peer *peer,
     }
     struct tt_str config = tt_str((const char *)info->known.data, info->known.len);
     if (node_members_committed(node, info->known_index, config)) {
-        TT_LOG(TT_LOG_INFO, "raft", "a member tells of a newer configuration",
+        TT_LOG(TT_LOG_INFO, "raft", "a member reported a newer configuration",
                TT_F_U64("peer", peer->id), TT_F_U64("index", info->known_index));
         node_members_changed(node);
     }

@@ -214,7 +214,7 @@ void node_snapshot_staged(struct tt_node *node)
 void node_snapshot_update(struct tt_node *node, const struct raft_update *update)
 {
     TT_ASSERT(node->staging && update->snapshot.metadata.index == node->staging->index);
-    TT_LOG(TT_LOG_INFO, "raft", "installs a snapshot",
+    TT_LOG(TT_LOG_INFO, "raft", "installing a snapshot",
            TT_F_U64("index", update->snapshot.metadata.index));
     raft_free(update->snapshot.chunk.base);
     node->installing = update->snapshot.metadata;
@@ -301,7 +301,7 @@ void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offs
     bool whole = code == 0 && offset == node->staging->file_size;
     node->staged_size = code == 0 && !whole ? offset : 0;
     if (code != 0) {
-        TT_LOG(TT_LOG_WARN, "raft", "snapshot piece refused", TT_F_U64("index", index),
+        TT_LOG(TT_LOG_WARN, "raft", "snapshot chunk rejected", TT_F_U64("index", index),
                TT_F_C("err", tt_err_name(code)));
         staging_drop(node);
         return;

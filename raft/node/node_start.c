@@ -46,7 +46,7 @@ static int check(const struct tt_node_disk *disk, struct tt_err *err)
         }
     }
     if (disk->entry_count > 0 && disk->first_index > disk->snapshot.index + 1) {
-        return TT_FAIL(err, TT_ECORRUPT, "log begins at %" PRIu64 ", behind snapshot %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT, "log starts at %" PRIu64 ", leaving a gap after snapshot %" PRIu64,
                        disk->first_index, disk->snapshot.index);
     }
     if (disk->snapshot.index == 0 && disk->entry_count > 0 &&
@@ -57,7 +57,7 @@ static int check(const struct tt_node_disk *disk, struct tt_err *err)
         return TT_FAIL(err, TT_ECORRUPT, "a vote without a term");
     }
     if (disk->snapshot.term > disk->term) {
-        return TT_FAIL(err, TT_ECORRUPT, "snapshot of term %" PRIu64 " beyond term %" PRIu64,
+        return TT_FAIL(err, TT_ECORRUPT, "snapshot term %" PRIu64 " exceeds the current term %" PRIu64,
                        disk->snapshot.term, disk->term);
     }
     return 0;
@@ -184,7 +184,7 @@ int tt_node_start(struct tt_node *node, const struct tt_node_disk *disk, struct 
             err);
     }
     if (r < 0) {
-        return TT_WRAP(err, r, "start of server %" PRIu64, node->config.id);
+        return TT_WRAP(err, r, "start server %" PRIu64, node->config.id);
     }
     node->start = *disk;
     node->start.entries = NULL;

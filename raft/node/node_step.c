@@ -70,7 +70,7 @@ bool node_step(struct tt_node *node, struct raft_event *event, int *ret_refusal)
         }
         struct tt_err err;
         tt_err_init(&err);
-        (void)TT_FAIL(&err, TT_EINTERNAL, "libraft refused event %d in term %llu: %s",
+        (void)TT_FAIL(&err, TT_EINTERNAL, "libraft rejected event %d in term %llu: %s",
                       (int)event->type, raft_current_term(&node->raft), raft_strerror(refusal));
         node_fault(node, &err);
         return false;
@@ -145,7 +145,7 @@ static void gained(struct tt_node *node, uint64_t term)
 
 static void lost(struct tt_node *node)
 {
-    TT_LOG(TT_LOG_INFO, "raft", "leads no more", TT_F_U64("term", node->lead_term));
+    TT_LOG(TT_LOG_INFO, "raft", "lost leadership", TT_F_U64("term", node->lead_term));
     bool was_ready = node->ready;
     node->lead_term = 0;
     node->ready = false;

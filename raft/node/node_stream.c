@@ -165,7 +165,7 @@ static void refuse(struct tt_node *node, const struct tt_node_snapshot *offered)
 {
     if (node->refused_index != offered->index) {
         TT_LOG(TT_LOG_WARN, "raft",
-               "no room for the leader's snapshot: make some on this disk, or it stays behind",
+               "not enough disk space for the leader's snapshot: free some, or this server cannot catch up",
                TT_F_U64("index", offered->index), TT_F_U64("size", offered->file_size),
                TT_F_U64("free_bytes", node->disk_free));
     }

@@ -206,7 +206,7 @@ static int check_command(struct tt_node *node, const struct proposal *proposal)
     tt_err_init(&err);
     int code = fsm->check(fsm->ctx, tt_bytes_view(proposal->command), &err);
     if (code != 0) {
-        TT_LOG(TT_LOG_WARN, "raft", "a peer's command is refused",
+        TT_LOG(TT_LOG_WARN, "raft", "rejected a peer's command",
                TT_F_U64("peer", proposal->peer_id), TT_F_ERR(&err));
     }
     return code;

@@ -91,7 +91,7 @@ static int take_lock(struct tt_datadir *datadir, struct tt_err *err)
     }
     if (flock(datadir->lock_fd, LOCK_EX | LOCK_NB) != 0) {
         if (errno == EWOULDBLOCK) {
-            return TT_FAIL(err, TT_EBUSY, "another process uses %s", datadir->dir);
+            return TT_FAIL(err, TT_EBUSY, "%s is in use by another process", datadir->dir);
         }
         return TT_FAIL_ERRNO(err, errno, "lock %s", path);
     }
@@ -222,7 +222,7 @@ int tt_datadir_identity(const struct tt_datadir *datadir, struct tt_datadir_iden
     struct tt_datadir_identity identity;
     int r = tt_disk_load(datadir->disk, path, DATADIR_IDENTITY_SIZE, &buf, err);
     if (r == TT_ETOOLARGE || (r == 0 && !identity_decode(tt_buf_view(&buf), &identity))) {
-        r = TT_FAIL(err, TT_ECORRUPT, "%s is damaged", path);
+        r = TT_FAIL(err, TT_ECORRUPT, "%s is corrupt", path);
     } else if (r == TT_ENOTFOUND && tt_datadir_has_member(datadir)) {
         r = TT_FAIL(err, TT_ECORRUPT, "%s is missing", path);
     }
@@ -240,7 +240,7 @@ int tt_datadir_set_identity(struct tt_datadir *datadir, const struct tt_datadir_
     TT_ASSERT(identity->member_id != 0 && memchr(identity->name, 0, TT_DATADIR_NAME_SIZE));
     TT_ASSERT(memchr(identity->cluster_id, 0, TT_DATADIR_UUID_SIZE));
     if (!tt_datadir_has_member(datadir)) {
-        return TT_FAIL(err, TT_ENOTFOUND, "%s holds no member", datadir->dir);
+        return TT_FAIL(err, TT_ENOTFOUND, "%s contains no member", datadir->dir);
     }
     identity_encode(identity, bytes);
     return tt_disk_replace(datadir->disk, datadir->member, "identity",
@@ -268,9 +268,7 @@ static int check_not_quarantined(const struct tt_datadir *datadir,
         if (!known || (old.member_id == identity->member_id &&
                        strcmp(old.cluster_id, identity->cluster_id) == 0)) {
             return TT_FAIL(err, TT_ECONFLICT,
-                           "member %llu was damaged and is kept in %s/%s: it must not start again "
-                           "empty; remove it from the cluster, add this server anew and start it "
-                           "with --join (docs/ops/recovery.md)",
+                           "member %llu is corrupt and quarantined in %s/%s, and must not restart empty: remove it from the cluster, add this server again and start it with --join (docs/ops/recovery.md)",
                            (unsigned long long)identity->member_id, datadir->dir, name);
         }
     }
@@ -318,10 +316,10 @@ int tt_datadir_bootstrap(struct tt_datadir *datadir, const struct tt_datadir_boo
     const struct tt_datadir_identity *identity = &bootstrap->identity;
     if (identity->member_id == 0 || !memchr(identity->cluster_id, 0, TT_DATADIR_UUID_SIZE) ||
         !memchr(identity->name, 0, TT_DATADIR_NAME_SIZE)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "a member needs an id and terminated names");
+        return TT_FAIL(err, TT_EBADREQUEST, "a member requires an ID and NUL-terminated names");
     }
     if (tt_datadir_has_member(datadir)) {
-        return TT_FAIL(err, TT_EEXISTS, "%s holds a member already", datadir->dir);
+        return TT_FAIL(err, TT_EEXISTS, "%s already contains a member", datadir->dir);
     }
     int r = check_not_quarantined(datadir, identity, err);
     if (r == 0) {
@@ -336,7 +334,7 @@ int tt_datadir_bootstrap(struct tt_datadir *datadir, const struct tt_datadir_boo
     if (r == 0) {
         r = tt_disk_sync_dir(datadir->disk, datadir->dir, err);
     }
-    return r != 0 ? TT_WRAP(err, r, "make a member in %s", datadir->dir) : TT_OK;
+    return r != 0 ? TT_WRAP(err, r, "create a member in %s", datadir->dir) : TT_OK;
 }
 
 const char *tt_datadir_member_dir(const struct tt_datadir *datadir)
@@ -363,7 +361,7 @@ static int quarantine_path(const struct tt_datadir *datadir, char **ret_path, st
             return TT_OK;
         }
     }
-    return TT_FAIL(err, TT_EEXISTS, "%s holds too many quarantined members", datadir->dir);
+    return TT_FAIL(err, TT_EEXISTS, "%s contains too many quarantined members", datadir->dir);
 }
 
 int tt_datadir_quarantine(struct tt_datadir *datadir, const char *reason, char **ret_path,

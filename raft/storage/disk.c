@@ -217,7 +217,7 @@ static int system_mkdir(void *ctx, const char *path, struct tt_err *err)
 {
     (void)ctx;
     if (mkdir(path, 0700) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "make directory %s", path);
+        return TT_FAIL_ERRNO(err, errno, "create directory %s", path);
     }
     return TT_OK;
 }
@@ -259,7 +259,7 @@ static int system_free_space(void *ctx, const char *path, uint64_t *ret_bytes, s
     (void)ctx;
     struct statvfs st;
     if (statvfs(path, &st) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "free space of %s", path);
+        return TT_FAIL_ERRNO(err, errno, "read the free space of %s", path);
     }
     *ret_bytes = (uint64_t)st.f_bavail * (uint64_t)st.f_frsize;
     return TT_OK;

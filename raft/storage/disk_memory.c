@@ -399,10 +399,10 @@ static int memory_mkdir(void *ctx, const char *path, struct tt_err *err)
     bool now = false;
     bool fails = op_fails(memory, &now);
     if (!fails && table_find(&memory->seen, path)) {
-        return TT_FAIL(err, TT_EEXISTS, "make directory %s: it exists", path);
+        return TT_FAIL(err, TT_EEXISTS, "create directory %s: already exists", path);
     }
     if (!fails && !parent_exists(memory, path)) {
-        return TT_FAIL(err, TT_ENOTFOUND, "make directory %s: no parent", path);
+        return TT_FAIL(err, TT_ENOTFOUND, "create directory %s: no parent", path);
     }
     if ((!fails || now) && !table_find(&memory->seen, path)) {
         struct inode *inode = inode_new(true);

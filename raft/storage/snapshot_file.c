@@ -41,7 +41,7 @@ int tt_snapshot_handle_decode(struct tt_str bytes, struct tt_snapshot_handle *re
 {
     const uint8_t *in = (const uint8_t *)bytes.ptr;
     if (bytes.len != TT_SNAPSHOT_HANDLE_SIZE) {
-        return TT_FAIL(err, TT_ECORRUPT, "a snapshot handle has %zu bytes", bytes.len);
+        return TT_FAIL(err, TT_ECORRUPT, "invalid snapshot handle of %zu bytes", bytes.len);
     }
     ret->index = tt_le64_get(in);
     ret->term = tt_le64_get(in + 8);
@@ -180,7 +180,7 @@ int tt_snapshot_file_create(const struct tt_disk *disk, const char *dir,
                             struct tt_snapshot_file_writer **ret, struct tt_err *err)
 {
     if (meta->index == 0 || meta->configuration.len > TT_SNAPSHOT_CONFIGURATION_SIZE_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "the snapshot's metadata are out of range");
+        return TT_FAIL(err, TT_EBADREQUEST, "the snapshot's metadata is out of range");
     }
     TT_AUTO(tt_snapshot_file_writer) writer = TT_NEW(struct tt_snapshot_file_writer);
     writer->disk = disk;
@@ -351,7 +351,7 @@ int tt_snapshot_file_receiver_append(struct tt_snapshot_file_receiver *receiver,
                                      struct tt_str piece, struct tt_err *err)
 {
     if (piece.len > receiver->handle.size - receiver->offset) {
-        return TT_FAIL(err, TT_EPROTO, "the snapshot is longer than was offered");
+        return TT_FAIL(err, TT_EPROTO, "the snapshot is larger than offered");
     }
     int r = tt_disk_write(receiver->file, receiver->offset, piece.ptr, piece.len, err);
     if (r != 0) {
@@ -378,7 +378,7 @@ static int receiver_check(struct tt_snapshot_file_receiver *receiver, struct tt_
     uint8_t header[SNAPSHOT_HEADER_SIZE];
     size_t got = 0;
     if (receiver->offset != receiver->handle.size) {
-        return TT_FAIL(err, TT_ECORRUPT, "only %" PRIu64 " of %" PRIu64 " bytes came",
+        return TT_FAIL(err, TT_ECORRUPT, "received only %" PRIu64 " of %" PRIu64 " bytes",
                        receiver->offset, receiver->handle.size);
     }
     snapshot_hash_end(receiver->hash, hash);
@@ -394,7 +394,7 @@ static int receiver_check(struct tt_snapshot_file_receiver *receiver, struct tt_
         memcmp(hash, trailer, sizeof hash) != 0 || tt_le64_get(header) != SNAPSHOT_MAGIC ||
         tt_le64_get(header + 16) != receiver->handle.index ||
         tt_le64_get(header + 24) != receiver->handle.term) {
-        return TT_FAIL(err, TT_ECORRUPT, "the received snapshot is not what was offered");
+        return TT_FAIL(err, TT_ECORRUPT, "the received snapshot does not match the offer");
     }
     return TT_OK;
 }

@@ -41,7 +41,7 @@ static int read_exactly(struct tt_snapshot_file *file, uint64_t offset, void *ou
     size_t got = 0;
     int r = tt_disk_read(file->file, offset, out, size, &got, err);
     if (r == 0 && got != size) {
-        r = damaged(file, err, "the file ends early");
+        r = damaged(file, err, "the file is truncated");
     }
     return r;
 }
@@ -72,7 +72,7 @@ static int load_header(struct tt_snapshot_file *file, struct tt_err *err)
     file->meta.configuration = tt_str(file->configuration, size);
     r = read_exactly(file, SNAPSHOT_HEADER_SIZE, file->configuration, size, err);
     if (r == 0 && !snapshot_header_check(file->header, file->meta.configuration)) {
-        r = damaged(file, err, "the header is damaged");
+        r = damaged(file, err, "the header is corrupt");
     }
     if (r == 0) {
         r = read_exactly(file, file->handle.size - TT_SNAPSHOT_HASH_SIZE, file->handle.hash,
@@ -123,10 +123,10 @@ static int finish(struct tt_snapshot_file *file, struct tt_err *err)
     uint8_t hash[TT_SNAPSHOT_HASH_SIZE];
     snapshot_hash_end(file->hash, hash);
     if (memcmp(hash, file->handle.hash, sizeof hash) != 0) {
-        return damaged(file, err, "the hash is wrong");
+        return damaged(file, err, "hash mismatch");
     }
     if (file->offset + sizeof hash != file->handle.size) {
-        return damaged(file, err, "the file goes on behind its end");
+        return damaged(file, err, "the file has trailing bytes");
     }
     file->ended = true;
     return TT_OK;
@@ -160,12 +160,12 @@ int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chun
         return r;
     }
     if (tt_crc32c(0, file->packed, packed) != tt_le32_get(header + 8)) {
-        return damaged(file, err, "a chunk is damaged");
+        return damaged(file, err, "a chunk is corrupt");
     }
     size_t got =
         ZSTD_decompressDCtx(file->zstd, file->chunk, TT_SNAPSHOT_CHUNK_SIZE, file->packed, packed);
     if (ZSTD_isError(got) || got != size) {
-        return damaged(file, err, "a chunk cannot be expanded");
+        return damaged(file, err, "a chunk cannot be decompressed");
     }
     snapshot_hash_add(file->hash, file->packed, packed);
     file->offset += sizeof header + packed;
@@ -180,7 +180,7 @@ int tt_snapshot_file_piece(struct tt_snapshot_file *file, uint64_t offset, size_
     size = tt_size_min(size, TT_SNAPSHOT_PIECE_SIZE_MAX);
     char *room = tt_buf_reserve(out, size);
     if (!room) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a piece of %zu bytes", size);
+        return TT_FAIL(err, TT_ETOOLARGE, "a read of %zu bytes exceeds the buffer limit", size);
     }
     int r = tt_disk_read(file->file, offset, room, size, &got, err);
     if (r == 0) {

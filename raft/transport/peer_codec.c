@@ -249,11 +249,11 @@ int peer_decode(uint64_t cluster, struct tt_bytes *frame, Tt__Peer__Message **re
                 struct peer_attachment *ret_attachment, struct tt_err *err)
 {
     if (frame->size < HEAD_AT || frame->size > PEER_FRAME_SIZE_MAX) {
-        return TT_FAIL(err, TT_EPROTO, "peer frame of %zu bytes", frame->size);
+        return TT_FAIL(err, TT_EPROTO, "invalid peer frame size %zu", frame->size);
     }
     size_t size = tt_le32_get(frame->ptr);
     if (size > PEER_HEAD_SIZE_MAX || size > frame->size - HEAD_AT) {
-        return TT_FAIL(err, TT_EPROTO, "head of %zu bytes in a peer frame of %zu", size,
+        return TT_FAIL(err, TT_EPROTO, "invalid head size %zu in a peer frame of %zu bytes", size,
                        frame->size);
     }
     ProtobufCAllocator from = allocator();
@@ -263,7 +263,7 @@ int peer_decode(uint64_t cluster, struct tt_bytes *frame, Tt__Peer__Message **re
     }
     if (message->cluster != cluster) {
         peer_message_free(message);
-        return TT_FAIL(err, TT_EPROTO, "peer frame of another cluster");
+        return TT_FAIL(err, TT_EPROTO, "peer frame from another cluster");
     }
     struct tt_str left = tt_str_skip(tt_bytes_view(frame), HEAD_AT + size);
     bool valid = raft_body_valid(message, &left) || client_body_valid(message, &left);
@@ -271,7 +271,7 @@ int peer_decode(uint64_t cluster, struct tt_bytes *frame, Tt__Peer__Message **re
         int body = (int)message->body_case;
         peer_message_free(message);
         return TT_FAIL(err, TT_EPROTO, "peer message of type %d %s", body,
-                       valid ? "with bytes that it does not name" : "breaks a limit");
+                       valid ? "has trailing bytes" : "is invalid or exceeds a limit");
     }
     *ret_message = message;
     *ret_attachment = (struct peer_attachment){.frame = frame, .at = HEAD_AT + size};

@@ -98,7 +98,7 @@ int tt_peer_book_open(const struct tt_disk *disk, const char *dir, const char *c
     int r = tt_disk_load(disk, path, BOOK_SIZE_MAX, &bytes, &why);
     if (r == TT_OK || r == TT_ETOOLARGE) {
         bool valid = r == TT_OK && book_decode(book, tt_buf_view(&bytes));
-        r = valid ? TT_OK : TT_FAIL(err, TT_ECORRUPT, "%s is damaged", path);
+        r = valid ? TT_OK : TT_FAIL(err, TT_ECORRUPT, "%s is corrupt", path);
     } else if (r == TT_ENOTFOUND) {
         r = TT_OK; /* no peers recorded yet */
     } else {
@@ -150,16 +150,14 @@ int tt_peer_book_meet(struct tt_peer_book *book, uint64_t member_id, uint64_t in
 {
     uint64_t known = tt_peer_book_known(book, member_id);
     if (incarnation == 0) {
-        return TT_FAIL(err, TT_EPROTO, "member %llu names no data directory",
+        return TT_FAIL(err, TT_EPROTO, "member %llu sent no data directory incarnation",
                        (unsigned long long)member_id);
     }
     if (known != 0) {
         return known == incarnation
                    ? TT_OK
                    : TT_FAIL(err, TT_ECONFLICT,
-                             "member %llu came with another data directory than it is known by: "
-                             "it lost its memory and must not vote again; remove it and add it "
-                             "anew (docs/ops/recovery.md)",
+                             "member %llu has a different data directory than recorded: it has lost its state and must not vote; remove it and add it again (docs/ops/recovery.md)",
                              (unsigned long long)member_id);
     }
     struct tt_peer_book before = *book;
@@ -167,7 +165,7 @@ int tt_peer_book_meet(struct tt_peer_book *book, uint64_t member_id, uint64_t in
     int r = book_save(book, err);
     if (r != TT_OK) {
         *book = before;
-        return TT_WRAP(err, r, "write down who member %llu is", (unsigned long long)member_id);
+        return TT_WRAP(err, r, "record the incarnation of member %llu", (unsigned long long)member_id);
     }
     return TT_OK;
 }

@@ -44,7 +44,7 @@ static int header_check(struct tt_frame_reader *reader, struct tt_err *err)
 {
     uint32_t size = tt_le32_get(reader->header);
     if (size > reader->size_max) {
-        return TT_FAIL(err, TT_EPROTO, "a frame of %u bytes is over the limit of %zu", size,
+        return TT_FAIL(err, TT_EPROTO, "a frame of %u bytes exceeds the limit of %zu", size,
                        reader->size_max);
     }
     if (reader->header[5] != 0 || reader->header[6] != 0 || reader->header[7] != 0) {
@@ -141,18 +141,18 @@ int tt_hello_decode(struct tt_str payload, struct tt_hello *ret_hello, struct tt
     const uint8_t *in = (const uint8_t *)payload.ptr;
     struct tt_hello hello = {0};
     if (payload.len >= 4 && tt_le32_get(in) != TT_HELLO_VERSION) {
-        return TT_FAIL(err, TT_EPROTO, "a hello of version %u", tt_le32_get(in));
+        return TT_FAIL(err, TT_EPROTO, "unsupported hello version %u", tt_le32_get(in));
     }
     if (payload.len < HELLO_FIXED_SIZE ||
         payload.len - HELLO_FIXED_SIZE < in[HELLO_CHANNEL_AT + 1]) {
-        return TT_FAIL(err, TT_EPROTO, "a hello of %zu bytes", payload.len);
+        return TT_FAIL(err, TT_EPROTO, "truncated hello of %zu bytes", payload.len);
     }
     size_t id_size = in[HELLO_CHANNEL_AT + 1];
     struct tt_str texts = tt_str_skip(payload, HELLO_FIXED_SIZE);
     if (in[HELLO_CHANNEL_AT] > TT_TRANSPORT_BULK ||
         !hello_text(tt_str_head(texts, id_size), hello.cluster_id, sizeof hello.cluster_id) ||
         !hello_text(tt_str_skip(texts, id_size), hello.address, sizeof hello.address)) {
-        return TT_FAIL(err, TT_EPROTO, "a malformed hello");
+        return TT_FAIL(err, TT_EPROTO, "malformed hello");
     }
     hello.from = tt_le64_get(in + 4);
     hello.to = tt_le64_get(in + 12);

@@ -80,13 +80,13 @@ static int hello_check(struct inbound *inbound, const struct tt_hello *hello,
     }
     if (hello->to != transport->config.self_id ||
         strcmp(hello->cluster_id, transport->cluster_id) != 0) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "%s looks for member %llu of cluster %s", identity->uri,
+        return TT_FAIL(err, TT_EFORBIDDEN, "%s tried to reach member %llu of cluster %s", identity->uri,
                        (unsigned long long)hello->to, hello->cluster_id);
     }
     if (tt_membership_proves_removed(&transport->committed, transport->committed_index,
                                      hello->from)) {
         tell_removed(inbound);
-        return TT_FAIL(err, TT_EFORBIDDEN, "%s comes as member %llu, which was removed",
+        return TT_FAIL(err, TT_EFORBIDDEN, "%s connected as member %llu, which was removed",
                        identity->uri, (unsigned long long)hello->from);
     }
     if (tt_tls_context_is_revoked(transport->config.server_tls, identity)) {
@@ -94,8 +94,7 @@ static int hello_check(struct inbound *inbound, const struct tt_hello *hello,
     }
     if (peer == NULL) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s at %s comes as member %llu, which is none here: removed, not added, or "
-                       "added while this server was away",
+                       "%s at %s connected as unknown member %llu: it was removed, never added, or added while this server was offline",
                        identity->uri, hello->address[0] != '\0' ? hello->address : "?",
                        (unsigned long long)hello->from);
     }
@@ -123,7 +122,7 @@ static int accept_peer(struct inbound *inbound, const struct tt_frame *frame, st
     struct tt_hello hello;
     uint8_t header[TT_FRAME_HEADER_SIZE];
     if (frame->type != TT_FRAME_HELLO) {
-        return TT_FAIL(err, TT_EPROTO, "a frame before the hello");
+        return TT_FAIL(err, TT_EPROTO, "received a frame before the hello");
     }
     struct tt_str payload = tt_str((const char *)frame->payload->ptr, frame->payload->size);
     int r = tt_hello_decode(payload, &hello, err);
@@ -227,7 +226,7 @@ static int take_frames(struct inbound *inbound, struct tt_str bytes, struct tt_e
             r = accept_peer(inbound, &frame, err);
             tt_bytes_unref(frame.payload);
         } else if (frame.type < TT_TRANSPORT_TYPE_MIN) {
-            r = TT_FAIL(err, TT_EPROTO, "a frame of the reserved type %u", (unsigned)frame.type);
+            r = TT_FAIL(err, TT_EPROTO, "received a frame of the reserved type %u", (unsigned)frame.type);
             tt_bytes_unref(frame.payload);
         } else {
             struct delivery *delivery = delivery_new(inbound, &frame);

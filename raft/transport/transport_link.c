@@ -191,7 +191,7 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
     }
     struct tt_transport *transport = transport_of(link);
     if (!tt_str_eq_c(tt_tls_stream_alpn(stream), TT_TRANSPORT_ALPN)) {
-        TT_LOG(TT_LOG_WARN, "transport", "peer speaks another protocol",
+        TT_LOG(TT_LOG_WARN, "transport", "peer uses another protocol",
                TT_F_C("name", link->peer->name));
         tt_transport_link_cut(link);
         return;
@@ -254,7 +254,7 @@ static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes
     }
     if (!valid) {
         transport_of(link)->stats.invalid_count++;
-        TT_LOG(TT_LOG_WARN, "transport", "invalid answer of a peer",
+        TT_LOG(TT_LOG_WARN, "transport", "invalid response from a peer",
                TT_F_C("name", link->peer->name));
         tt_transport_link_cut(link);
         return;
@@ -346,7 +346,7 @@ void tt_transport_link_enqueue(struct link *link, struct out_frame *frame)
     }
     size_t size_max = transport->config.queue_size_max;
     if (cost_of(frame) > size_max || link->queue_size > size_max - cost_of(frame)) {
-        TT_LOG(TT_LOG_WARN, "transport", "a peer does not keep up: connection dropped",
+        TT_LOG(TT_LOG_WARN, "transport", "a peer is too slow: connection dropped",
                TT_F_C("name", link->peer->name), TT_F_U64("queued_size", link->queue_size));
         transport->stats.overflow_count++;
         transport->stats.dropped_count++;
@@ -375,7 +375,7 @@ void tt_transport_peer_add(struct tt_transport *transport, const struct tt_membe
     struct tt_err err;
     tt_err_init(&err);
     if (tt_host_port(peer->address, peer->host, sizeof peer->host, &peer->port, &err) != 0) {
-        TT_LOG(TT_LOG_ERROR, "transport", "a member cannot be reached: remove it and add it anew",
+        TT_LOG(TT_LOG_ERROR, "transport", "a member has an invalid address: remove it and add it again",
                TT_F_C("name", peer->name), TT_F_ERR(&err));
         tt_free(peer);
         return;

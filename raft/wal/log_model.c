@@ -88,11 +88,11 @@ static const char *apply_entry(struct log_model *model, const struct log_record 
                                uint64_t address)
 {
     if (record->a != model->state.last_index + 1) {
-        return "an entry does not follow on the one before";
+        return "an entry does not follow the previous one";
     }
     const struct log_place *last = log_model_place(model, model->state.last_index);
     if (record->b == 0 || (last && record->b < last->term)) {
-        return "the term of an entry is below the one before";
+        return "an entry's term is below the previous entry's";
     }
     struct log_place place = {
         .position = address, .term = record->b, .size = record->size, .type = record->type};
@@ -116,7 +116,7 @@ static const char *apply_truncate(struct log_model *model, const struct log_reco
     struct log_state *state = &model->state;
     if (record->a > state->last_index || record->a < state->first_index ||
         record->a <= state->snapshot.index) {
-        return "a truncation is outside of the entries";
+        return "a truncation is outside the retained entries";
     }
     places_truncate(model, record->a);
     state->last_index = record->a - 1;
@@ -134,7 +134,7 @@ static const char *apply_snapshot(struct log_model *model, const struct log_reco
     }
     uint64_t keep_from = tt_le64_get(bytes);
     if (record->a == 0 || record->a < state->snapshot.index || keep_from > record->a + 1) {
-        return "a snapshot is older than the one before";
+        return "a snapshot is older than the previous one";
     }
     if (!install && (record->a > state->last_index || keep_from == 0)) {
         return "a snapshot is ahead of the log";
@@ -168,5 +168,5 @@ const char *log_model_apply(struct log_model *model, const struct log_record *re
     case LOG_KIND_SEGMENT:
         break;
     }
-    return "a record of this kind does not belong here";
+    return "a record of this kind is not allowed here";
 }

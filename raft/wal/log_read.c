@@ -82,7 +82,7 @@ static int load_window(struct reader *reader, uint64_t at)
         return r;
     }
     if (got != count * LOG_SECTOR) {
-        return TT_FAIL(reader->err, TT_ECORRUPT, "segment %" PRIu64 " ends early", segment);
+        return TT_FAIL(reader->err, TT_ECORRUPT, "segment %" PRIu64 " is truncated", segment);
     }
     reader->window = at;
     reader->window_count = count;
@@ -104,7 +104,7 @@ static int reader_take(struct reader *reader, uint8_t *out, size_t size)
         struct log_sector info;
         if (log_sector_check(reader->plan->log_id, at, sector, &info) != LOG_SECTOR_VALID) {
             return TT_FAIL(reader->err, TT_ECORRUPT,
-                           "sector %" PRIu64 " of the log is no longer what was written", at);
+                           "sector %" PRIu64 " of the log is corrupt", at);
         }
         size_t part = tt_size_min(size, LOG_SECTOR - in);
         memcpy(out, sector + in, part);
@@ -130,7 +130,7 @@ static int read_entry(struct reader *reader, size_t i, struct tt_wal_entry *entr
     }
     if (!log_record_decode(header, &record) || record.kind != LOG_KIND_ENTRY || record.a != index) {
         return TT_FAIL(reader->err, TT_ECORRUPT,
-                       "entry %" PRIu64 " of the log is no longer what was written", index);
+                       "entry %" PRIu64 " of the log is corrupt", index);
     }
     uint8_t *payload = NULL;
     struct tt_bytes *bytes = record.size > 0 ? tt_bytes_new_uninit(record.size, &payload) : NULL;

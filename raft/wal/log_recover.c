@@ -74,7 +74,7 @@ int tt_wal_bootstrap(const struct tt_wal_config *config, const struct tt_wal_ent
     if (r == 0) {
         r = tt_disk_sync_dir(wal->disk, wal->dir, err);
     }
-    return r != 0 ? TT_WRAP(err, r, "make a log in %s", config->dir) : TT_OK;
+    return r != 0 ? TT_WRAP(err, r, "create a log in %s", config->dir) : TT_OK;
 }
 
 /* ---- open ---- */
@@ -154,7 +154,7 @@ static int load_mark(struct recovery *rec)
     if (r == TT_ENOTFOUND) {
         r = refuse(rec, 0, 0, "the watermark file is missing");
     } else if (r == TT_ETOOLARGE || (r == 0 && buf.len != LOG_WATERMARK_SIZE)) {
-        r = refuse(rec, 0, 0, "the watermark file has a wrong size");
+        r = refuse(rec, 0, 0, "the watermark file has the wrong size");
     }
     struct log_watermark a;
     struct log_watermark b;
@@ -162,7 +162,7 @@ static int load_mark(struct recovery *rec)
         const uint8_t *bytes = (const uint8_t *)buf.ptr;
         if (!log_watermark_decode(bytes, &a) || (a.generation & 1) != 0 ||
             !log_watermark_decode(bytes + LOG_WATERMARK_STRIDE, &b) || (b.generation & 1) != 1) {
-            r = refuse(rec, 0, 0, "a watermark is damaged");
+            r = refuse(rec, 0, 0, "a watermark is corrupt");
         } else {
             rec->mark = a.generation > b.generation ? a : b;
         }
@@ -175,7 +175,7 @@ static int check_listing(struct recovery *rec)
 {
     struct listing *listing = &rec->listing;
     if (listing->too_many) {
-        return refuse(rec, 0, 0, "the directory holds too many files");
+        return refuse(rec, 0, 0, "the directory contains too many files");
     }
     if (listing->count > 0) {
         qsort(listing->numbers, listing->count, sizeof *listing->numbers, compare_u64);
@@ -225,14 +225,14 @@ static int scan_segment(struct recovery *rec, uint64_t number, uint8_t *chunk)
     uint64_t size = 0;
     r = tt_disk_size(file, &size, rec->err);
     if (r == 0 && size != rec->mark.segment_size) {
-        r = refuse(rec, number, size, "a segment has a wrong size");
+        r = refuse(rec, number, size, "a segment has the wrong size");
     }
     for (uint64_t at = 0; r == 0 && at < size; at += RECOVER_CHUNK) {
         size_t want = (size_t)tt_u64_min(RECOVER_CHUNK, size - at);
         size_t got = 0;
         r = tt_disk_read(file, at, chunk, want, &got, rec->err);
         if (r == 0 && got != want) {
-            r = refuse(rec, number, at + got, "a segment ends early");
+            r = refuse(rec, number, at + got, "a segment is truncated");
         }
         if (r == 0) {
             r = scan_chunk(rec, number, at, chunk, got);

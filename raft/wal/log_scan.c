@@ -64,7 +64,7 @@ static bool accept_header(struct log_scan *scan, uint64_t start, const struct lo
     }
     bool first = scan->segment == 0;
     if (!first && record->a != scan->end) {
-        return corrupt(scan, start, "a segment does not follow on the end of the one before");
+        return corrupt(scan, start, "a segment does not follow the end of the previous one");
     }
     if (first) {
         log_model_begin(&scan->model, &base);
@@ -132,7 +132,7 @@ static bool accept_batch(struct log_scan *scan, uint64_t start)
     scan->gap = false;
     if (scan->end == scan->mark.end) {
         if (scan->chain != scan->mark.chain || scan->batch != scan->mark.batch) {
-            return corrupt(scan, start, "the log is not the one its watermark saw");
+            return corrupt(scan, start, "the log does not match its watermark");
         }
         scan->mark_seen = true;
     }
@@ -212,7 +212,7 @@ static bool feed_valid(struct log_scan *scan, uint64_t position, const uint8_t *
         return collect(scan, position, bytes, sector);
     }
     if (scan->have > 0 || position - sector->index != scan->end) {
-        return corrupt(scan, position, "a sector lies behind the end of the log");
+        return corrupt(scan, position, "a sector is beyond the end of the log");
     }
     scan->torn = true;
     scan->torn_end = position + 1;
@@ -247,10 +247,10 @@ bool log_scan_finish(struct log_scan *scan)
         return corrupt(scan, scan->end, "the log ends before its watermark: it has lost data");
     }
     if (!scan->mark_seen) {
-        return corrupt(scan, scan->end, "the log is not the one its watermark saw");
+        return corrupt(scan, scan->end, "the log does not match its watermark");
     }
     if (!log_model_complete(&scan->model)) {
-        return corrupt(scan, scan->end, "entries behind the snapshot are missing");
+        return corrupt(scan, scan->end, "entries after the snapshot are missing");
     }
     return true;
 }

@@ -171,7 +171,7 @@ static void prepare_finish(struct tt_wal_thread *self)
 {
     self->prepare_out = false;
     if (self->prepare_result != 0) {
-        TT_LOG(TT_LOG_WARN, "raft", "cannot fill a log segment ahead",
+        TT_LOG(TT_LOG_WARN, "raft", "cannot preallocate a log segment",
                TT_F_ERR(&self->prepare_err));
         self->prepare_after_ms = now_ms() + THREAD_PREPARE_RETRY_MS;
     }

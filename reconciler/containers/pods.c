@@ -100,7 +100,7 @@ int adopt_orphan(struct tt_pass *pass, const struct tt_view *owner, const struct
     yyjson_mut_val *reference = owner_reference(object.doc, owner, tt_pass_kind(pass, &owner->ref));
     if (owners == NULL || reference == NULL || !yyjson_mut_arr_append(owners, reference) ||
         !tt_json_set(object.doc, object.root, "metadata.ownerReferences", owners)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room to adopt %.*s", TT_STR_ARG(orphan->ref.name));
+        return TT_FAIL(err, TT_ETOOLARGE, "adopt %.*s: memory limit exceeded", TT_STR_ARG(orphan->ref.name));
     }
     return tt_pass_update(pass, orphan, &object, TT_PART_MAIN, err);
 }
@@ -164,7 +164,7 @@ int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc
     const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Pod"));
     TT_ASSERT(kind != NULL);
     if (pod == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+        return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
     int r = tt_pass_create(pass, kind, owner->ref.ns, pod, err);
     if (r == TT_OK) {

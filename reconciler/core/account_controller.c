@@ -28,7 +28,7 @@ static int create(struct tt_pass *pass, const struct tt_object_ref *ref, yyjson_
                   yyjson_mut_val *root, struct tt_err *err)
 {
     if (root == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for what a namespace has");
+        return TT_FAIL(err, TT_ETOOLARGE, "create a namespace's default objects: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, root);
     return tt_pass_create(pass, tt_pass_kind(pass, ref), ref->ns, doc, err);
@@ -79,7 +79,7 @@ static int ensure_authority(struct tt_pass *pass, struct tt_str ns, struct tt_st
     r = tt_pass_edit(pass, &view, &object, err);
     if (r == TT_OK &&
         !tt_json_put(object.doc, object.root, TT_STR("data"), data_of(object.doc, ca))) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "no room for the authority's certificate");
+        r = TT_FAIL(err, TT_ETOOLARGE, "write the CA bundle: memory limit exceeded");
     }
     return r != TT_OK ? r : tt_pass_update(pass, &view, &object, TT_PART_MAIN, err);
 }
@@ -111,7 +111,7 @@ static int ensure_other(void *ctx, const struct tt_view *ns, struct tt_err *err)
         return TT_OK;
     }
     if (sweep->pass->write_count >= WRITES_MAX || tt_pass_is_full(sweep->pass)) {
-        return TT_FAIL(err, TT_EBUSY, "more namespaces follow in the next pass");
+        return TT_FAIL(err, TT_EBUSY, "more namespaces will be updated in the next pass");
     }
     return ensure(sweep->self, sweep->pass, ns, err);
 }

@@ -24,7 +24,7 @@ static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
     struct definition_plan *plan = ctx;
     plan->left++;
     if (plan->pass->write_count >= DELETE_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "more objects follow in the next pass");
+        return TT_FAIL(err, TT_EBUSY, "more objects will be deleted in the next pass");
     }
     return tt_pass_delete(plan->pass, view, -1, err);
 }
@@ -65,7 +65,7 @@ static bool put_conditions(struct definition_plan *plan, struct tt_object *objec
                                              .reason = ok ? "InitialNamesAccepted" : "NotAccepted",
                                              .message =
                                                  ok ? TT_STR("the initial names have been accepted")
-                                                    : TT_STR("it is not served")};
+                                                    : TT_STR("the resource is not served")};
     return tt_object_set_condition(object, &accepted, plan->pass->now_ms, false) &&
            tt_object_set_condition(object, &established, plan->pass->now_ms, false);
 }
@@ -102,7 +102,7 @@ static int plan_status(struct definition_plan *plan, struct tt_err *err)
     struct tt_object object;
     const char *problem = "";
     if (!tt_kinds_defined(plan->pass->kinds, plan->definition.ref.name, &problem)) {
-        return TT_FAIL(err, TT_EBUSY, "the registry does not know the definition yet");
+        return TT_FAIL(err, TT_EBUSY, "the registry has not loaded the definition yet");
     }
     int r = tt_pass_edit(plan->pass, &plan->definition, &object, err);
     if (r != TT_OK) {
@@ -114,7 +114,7 @@ static int plan_status(struct definition_plan *plan, struct tt_err *err)
         ok = tt_json_set(object.doc, object.root, "status.acceptedNames", names);
     }
     return ok ? tt_pass_update_status(plan->pass, &plan->definition, &object, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+              : TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
 }
 
 static int reconcile_definition(struct tt_controller *self, struct tt_pass *pass,

@@ -65,7 +65,7 @@ static void tell_unresolved(struct gc_plan *plan, const struct tt_view *dependen
                   TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "name"))),
                   TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "uid"))),
                   misplaced ? "does not exist in namespace \""
-                            : "cannot be followed (unknown kind, or another object has this uid)",
+                            : "cannot be resolved (unknown kind, or another object has this uid)",
                   TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
 }
 

@@ -52,7 +52,7 @@ static int try_delete(struct namespace_plan *plan, const struct tt_view *view, s
     int r = tt_pass_delete(plan->pass, view, -1, &why);
     if (r == TT_ECONFLICT) {
         plan->refusal = tt_arena_printf(plan->pass->arena, "%s", tt_err_cause(&why));
-        return plan->refusal != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for a refusal");
+        return plan->refusal != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a rejected deletion: memory limit exceeded");
     }
     return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
@@ -69,7 +69,7 @@ static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
         count_finalizer(plan, tt_json_str_of(finalizer));
     }
     if (plan->pass->write_count >= DELETE_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "more objects follow in the next pass");
+        return TT_FAIL(err, TT_EBUSY, "more objects will be deleted in the next pass");
     }
     return try_delete(plan, view, err);
 }
@@ -152,7 +152,7 @@ static int tell(struct namespace_plan *plan, const struct tt_view *ns, struct tt
         return r;
     }
     if (!put_conditions(plan, &object)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the conditions");
+        return TT_FAIL(err, TT_ETOOLARGE, "write conditions: memory limit exceeded");
     }
     return tt_pass_update_status(plan->pass, ns, &object, err);
 }

@@ -75,7 +75,7 @@ static int sum_up(struct quota_plan *plan, struct tt_err *err)
     plan->sums =
         tt_arena_alloc(plan->pass->arena, (yyjson_obj_size(hard) + 1) * sizeof *plan->sums);
     if (plan->sums == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the sums of a quota");
+        return TT_FAIL(err, TT_ETOOLARGE, "sum quota usage: memory limit exceeded");
     }
     yyjson_obj_foreach(hard, i, n, key, value)
     {
@@ -110,7 +110,7 @@ static int write_sums(struct quota_plan *plan, struct tt_err *err)
     }
     if (!ok || !tt_json_set(object.doc, object.root, "status.hard", copy) ||
         !tt_json_set(object.doc, object.root, "status.used", used)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a quota");
+        return TT_FAIL(err, TT_ETOOLARGE, "write quota status: memory limit exceeded");
     }
     return tt_pass_update_status(plan->pass, &plan->quota, &object, err);
 }

@@ -68,8 +68,7 @@ static void doubt(struct uids *uids)
     if (!uids->overflow) {
         uids->overflow = true;
         TT_LOG(TT_LOG_ERROR, "reconciler",
-               "more objects than the garbage collector can tell apart: dependents whose owners "
-               "are gone stay; delete objects that are not needed, then restart this server",
+               "the garbage collector's uid set is full, so dependents of deleted owners are not collected; delete unneeded objects, then restart this server",
                TT_F_U64("max", uids->count_max));
     }
 }

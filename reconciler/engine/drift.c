@@ -280,10 +280,10 @@ int tt_drift_take_turn(struct tt_pass *pass, const struct tt_view *view, struct 
     tt_json_str(&count.names, NULL, view->item->key);
     tt_json_array_end(&count.names);
     tt_json_object_end(&count.names);
-    tt_pass_event(pass, view, TT_EVENT_NORMAL, "Repaired", "%.*s: it is put back",
+    tt_pass_event(pass, view, TT_EVENT_NORMAL, "Repaired", "%.*s: repairing the drift",
                   TT_STR_ARG(what));
     return tt_json_set_str(object->doc, object->root, TURN,
                            tt_str(text, tt_time_format(pass->now_ms, text)))
                ? tt_pass_put_row(pass, TT_STR(TABLE), tt_str_c(pass->controller), &row, err)
-               : TT_FAIL(err, TT_ETOOLARGE, "no room for what is put back");
+               : TT_FAIL(err, TT_ETOOLARGE, "set status.repairTime: memory limit exceeded");
 }

@@ -66,7 +66,7 @@ bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_
 
 /* Reports whether the object holds a repair slot that has not expired. */
 bool tt_drift_has_turn(const struct tt_view *view, uint64_t now_ms);
-#define TT_DRIFT_WAITS "others are put back first"
+#define TT_DRIFT_WAITS "waiting for other repairs to finish"
 /* Tries to acquire a repair slot. On success, sets *ret_acquired, sets status.repairTime in
  * `object` and records an Event that begins with `what`. The caller must commit `object` in the
  * same pass as the repair. If all slots are taken, requeues the key instead. */

@@ -297,7 +297,7 @@ static void finish(struct tt_engine *engine, struct lane *lane, struct tt_str ke
 
 static void log_failure(const struct lane *lane, struct tt_str key, const struct tt_err *err)
 {
-    TT_LOG(TT_LOG_WARN, "reconciler", "a pass failed and will be tried again",
+    TT_LOG(TT_LOG_WARN, "reconciler", "reconcile failed; retrying with backoff",
            TT_F_C("controller", lane->controller->name), TT_F_STR("name", key), TT_F_ERR(err));
 }
 
@@ -737,7 +737,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     int r = engine->loop == NULL ? TT_EINTERNAL : tt_loop_start(engine->loop, err);
     if (r != TT_OK) {
         tt_engine_free(engine);
-        return TT_WRAP(err, r, "start the reconcilers");
+        return TT_WRAP(err, r, "start the controllers");
     }
     tt_poke_init(&engine->published, tt_loop_mailbox(engine->loop), on_published);
     tt_poke_init(&engine->more, tt_loop_mailbox(engine->loop), on_more);

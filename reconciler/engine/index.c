@@ -49,8 +49,7 @@ static void forget(struct tt_index *index, struct tt_str key)
     if (!index->overflow) {
         index->overflow = true;
         TT_LOG(TT_LOG_ERROR, "reconciler",
-               "an index is full: this object and others may be overlooked; delete objects that "
-               "are not needed, then restart this server",
+               "index is full, so this object and others may be missed; delete unneeded objects, then restart this server",
                TT_F_C("index", index->what), TT_F_STR("name", key),
                TT_F_U64("max", index->count_max));
     }

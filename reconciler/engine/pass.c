@@ -81,7 +81,7 @@ bool tt_item_json(const struct tt_pass_seal *seal, const struct tt_item *item,
 
 static int too_large(struct tt_err *err)
 {
-    return TT_FAIL(err, TT_ETOOLARGE, "the pass needs more than %d MiB", TT_PASS_ARENA_MAX >> 20);
+    return TT_FAIL(err, TT_ETOOLARGE, "the pass exceeds its memory limit of %d MiB", TT_PASS_ARENA_MAX >> 20);
 }
 
 /* Builds the store key of an object, or its list prefix, in the arena. */
@@ -202,7 +202,7 @@ static int rely_on(struct tt_pass *pass, const struct tt_compare *row, struct tt
     }
     size_t max = sizeof pass->relied / sizeof pass->relied[0];
     if (pass->relied_count == max) {
-        return TT_FAIL(err, TT_EBUSY, "the plan relies on more than %zu rows", max);
+        return TT_FAIL(err, TT_EBUSY, "the pass relies on more than %zu rows", max);
     }
     pass->relied[pass->relied_count++] = *row;
     return TT_OK;
@@ -256,7 +256,7 @@ int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_obj
         return tt_object_parsed(kind, pass->arena, view->root, 0, ret_object, err);
     }
     if (kind == NULL || !open_edited(pass, view->item)) {
-        return TT_FAIL(err, TT_EINVALID, "%.*s cannot be edited: its kind is unknown or sealed",
+        return TT_FAIL(err, TT_EINVALID, "cannot edit %.*s: its kind is unknown or it cannot be decrypted",
                        TT_STR_ARG(view->item->key));
     }
     return tt_object_stored(kind, pass->arena, pass->edited_text, 0, ret_object, err);
@@ -281,13 +281,13 @@ static int plan_write(struct tt_pass *pass, const struct tt_pass_write *write, s
     TT_ASSERT(!tt_pass_has_written(pass, write->key));
     for (size_t i = 0; i < pass->also_count; i++) {
         if (tt_str_eq(pass->also[i].key, write->key)) {
-            return TT_FAIL(err, TT_EBUSY, "what was created before changes this object, too");
+            return TT_FAIL(err, TT_EBUSY, "admission of an earlier write in this pass also changes this object");
         }
     }
     size_t size = size_of(write);
     if (pass->write_count == TT_PASS_WRITES_MAX ||
         (pass->write_count > 0 && pass->write_size + size > TT_PASS_SIZE_MAX)) {
-        return TT_FAIL(err, TT_EBUSY, "the plan has more than %d writes or %d KiB",
+        return TT_FAIL(err, TT_EBUSY, "the pass exceeds %d writes or %d KiB",
                        TT_PASS_WRITES_MAX, TT_PASS_SIZE_MAX >> 10);
     }
     pass->writes[pass->write_count++] = *write;
@@ -365,7 +365,7 @@ static int keep_also(struct tt_pass *pass, const struct tt_admission *admission,
 {
     for (size_t i = 0; i < admission->also_count; i++) {
         if (tt_pass_has_written(pass, admission->also[i].key)) {
-            return TT_FAIL(err, TT_EBUSY, "the new object changes one that was written before");
+            return TT_FAIL(err, TT_EBUSY, "admission of the new object changes an object that this pass already writes");
         }
     }
     memcpy(pass->also, admission->also, sizeof pass->also);
@@ -429,7 +429,7 @@ static int check_unplanned(struct tt_pass *pass, const struct tt_object_ref *ref
         return TT_OK;
     }
     return tt_pass_has_written(pass, key)
-               ? TT_FAIL(err, TT_EBUSY, "%.*s is written already", TT_STR_ARG(key))
+               ? TT_FAIL(err, TT_EBUSY, "this pass already writes %.*s", TT_STR_ARG(key))
                : TT_OK;
 }
 
@@ -455,7 +455,7 @@ int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_s
         r = admit(pass, &object, &params, NULL, err);
     }
     if (r != TT_OK) {
-        return TT_WRAP(err, r, "plan a new %.*s", TT_STR_ARG(kind->kind));
+        return TT_WRAP(err, r, "create %.*s", TT_STR_ARG(kind->kind));
     }
     const struct tt_object_ref ref = {kind->group, kind->plural, ns, tt_object_name(&object)};
     struct tt_str key;

@@ -71,7 +71,7 @@ static int plan_create(struct tt_pass *pass, const struct tt_event_book *book,
     tt_buf_init(&text, TEXT_MAX);
     tt_event_write(book, event, &text);
     if (!tt_buf_ok(&text)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the Event is too large");
+        return TT_FAIL(err, TT_ETOOLARGE, "the Event exceeds the size limit");
     }
     const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Event"));
     TT_ASSERT(kind != NULL);
@@ -92,7 +92,7 @@ static int plan_update(struct tt_pass *pass, const struct tt_view *there,
     struct tt_str last = tt_str(text, tt_time_format(event->last_ms, text));
     if (!tt_json_put_i64(object.doc, object.root, TT_STR("count"), (int64_t)event->count) ||
         !tt_json_put_str(object.doc, object.root, TT_STR("lastTimestamp"), last)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the Event");
+        return TT_FAIL(err, TT_ETOOLARGE, "update Event: memory limit exceeded");
     }
     return tt_pass_update(pass, there, &object, TT_PART_MAIN, err);
 }
@@ -140,7 +140,7 @@ static void plan_one(struct tt_recorder *recorder, struct tt_pass *pass,
     bool is_planned;
     tt_err_init(&err);
     if (tt_recorder_plan(pass, recorder->book, event, &is_planned, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "reconciler", "an Event cannot be written", TT_F_C("name", event->name),
+        TT_LOG(TT_LOG_WARN, "reconciler", "cannot write an Event", TT_F_C("name", event->name),
                TT_F_ERR(&err));
     }
     if (is_planned) {
@@ -174,7 +174,7 @@ static void flush(struct tt_recorder *recorder)
         return;
     }
     if (tt_pass_encode(pass, recorder->config.actor, &command, &err) != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "reconciler", "Events cannot be written", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "reconciler", "cannot write a batch of Events", TT_F_ERR(&err));
         settle(recorder, TT_EVENT_DROPPED);
         return;
     }

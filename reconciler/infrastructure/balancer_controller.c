@@ -205,9 +205,9 @@ static struct tt_str complaint_of(const struct balancer_plan *plan, const struct
 
 static struct tt_str what_happened(const struct server *server)
 {
-    return !server->is.is_there ? TT_STR("somebody has removed it from the load balancer")
-           : server->is.is_out  ? TT_STR("somebody has taken it out of the load balancer")
-                                : TT_STR("somebody has changed it in the load balancer");
+    return !server->is.is_there ? TT_STR("the server was removed from the load balancer externally")
+           : server->is.is_out  ? TT_STR("the server was disabled in the load balancer externally")
+                                : TT_STR("the server was changed in the load balancer externally");
 }
 
 static struct tt_condition condition_of(const struct balancer_plan *plan,
@@ -217,20 +217,20 @@ static struct tt_condition condition_of(const struct balancer_plan *plan,
     struct tt_str complaint = complaint_of(plan, server);
     if (plan->view.item == NULL) {
         return (struct tt_condition){"Ready", "False", "LoadBalancerNotFound",
-                                     TT_STR("there is no LoadBalancer of that name")};
+                                     TT_STR("the LoadBalancer does not exist")};
     }
     if (!server->is_allowed) {
         return (struct tt_condition){
             "Ready", "False", "NotAllowed",
-            TT_STR("the load balancer is not for this namespace: see its spec.namespaces")};
+            TT_STR("this namespace is not listed in the LoadBalancer's spec.namespaces")};
     }
     if (plan->seen == NULL) {
         return (struct tt_condition){"Ready", "Unknown", "Unreachable",
-                                     TT_STR("the load balancer does not answer")};
+                                     TT_STR("the load balancer does not respond")};
     }
     if (server->is.is_leaving) {
         return (struct tt_condition){"Ready", "False", "Leaving",
-                                     TT_STR("it gets no new requests; its connections end")};
+                                     TT_STR("the server is draining and gets no new requests")};
     }
     if (balancer_judge(&server->is) == TT_DRIFT_TELL) {
         return (struct tt_condition){"Ready", "False", "Drifted", what_happened(server)};
@@ -242,16 +242,16 @@ static struct tt_condition condition_of(const struct balancer_plan *plan,
     if (server->there == NULL) {
         return complaint.len > 0 ? (struct tt_condition){"Ready", "False", "Refused", complaint}
                                  : (struct tt_condition){"Ready", "False", "Joining",
-                                                         TT_STR("it is being added")};
+                                                         TT_STR("the server is being added")};
     }
     if (tt_str_eq_c(state, "Up")) {
-        return (struct tt_condition){"Ready", "True", "Up", TT_STR("it gets requests")};
+        return (struct tt_condition){"Ready", "True", "Up", TT_STR("the server is receiving requests")};
     }
     return tt_str_eq_c(state, "Down")
                ? (struct tt_condition){"Ready", "False", "Down",
                                        tt_json_get_str(server->there, "check")}
                : (struct tt_condition){"Ready", "False", "Starting",
-                                       TT_STR("its checks have yet to succeed")};
+                                       TT_STR("waiting for health checks to pass")};
 }
 
 static bool list_differences(const struct balancer_plan *plan, const struct server *server,
@@ -264,7 +264,7 @@ static bool list_differences(const struct balancer_plan *plan, const struct serv
         return tt_drift_add(drift, TT_STR("server"), server->name, TT_STR(""));
     }
     return (!server->is.is_out ||
-            tt_drift_add(drift, TT_STR("state"), TT_STR("gets requests"), TT_STR("taken out"))) &&
+            tt_drift_add(drift, TT_STR("state"), TT_STR("enabled"), TT_STR("disabled"))) &&
            (is_at(server) || tt_drift_add(drift, TT_STR("address"), server->address, address)) &&
            (has_weight(server) ||
             tt_drift_add(drift, TT_STR("weight"), tt_drift_text(plan->pass, weight),
@@ -285,7 +285,7 @@ static bool take_turn(struct balancer_plan *plan, struct server *server, struct 
         return true;
     }
     plan->mended++;
-    tt_pass_event(plan->pass, server->view, TT_EVENT_NORMAL, "Repaired", "%.*s: it is put back",
+    tt_pass_event(plan->pass, server->view, TT_EVENT_NORMAL, "Repaired", "%.*s: repairing the drift",
                   TT_STR_ARG(what_happened(server)));
     return tt_json_set_str(object->doc, object->root, TURN,
                            tt_str(text, tt_time_format(plan->pass->now_ms, text)));
@@ -519,10 +519,10 @@ static struct tt_condition balancer_condition(const struct balancer_plan *plan)
     if (tt_view_is_deleting(&plan->view)) {
         return (struct tt_condition){
             "Ready", "False", "InUse",
-            TT_STR("it goes when its last LoadBalancerBackend has gone: delete them")};
+            TT_STR("deletion is waiting for its LoadBalancerBackends: delete them")};
     }
     if (plan->seen != NULL) {
-        return (struct tt_condition){"Ready", "True", "Available", TT_STR("it answers")};
+        return (struct tt_condition){"Ready", "True", "Available", TT_STR("the load balancer is reachable")};
     }
     if (plan->watch.state == TT_EFFECT_DONE) {
         return (struct tt_condition){"Ready", "False", "Unreachable", plan->watch.message};
@@ -531,7 +531,7 @@ static struct tt_condition balancer_condition(const struct balancer_plan *plan)
     return tt_str_eq_c(tt_json_get_str(known, "reason"), "Unreachable")
                ? (struct tt_condition){"Ready", "False", "Unreachable",
                                        tt_json_get_str(known, "message")}
-               : (struct tt_condition){"Ready", "Unknown", "Pending", TT_STR("it is asked")};
+               : (struct tt_condition){"Ready", "Unknown", "Pending", TT_STR("connecting to the load balancer")};
 }
 
 static int tell(struct balancer_plan *plan, struct tt_err *err)

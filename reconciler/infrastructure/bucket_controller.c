@@ -117,11 +117,11 @@ static bool tell_changes(struct bucket_plan *plan)
         return true;
     }
     if (is_made) {
-        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Created", "the bucket, empty");
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Created", "created an empty bucket");
     }
     yyjson_arr_foreach(mended, i, count, aspect)
     {
-        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Updated", "its %.*s",
+        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Updated", "updated the bucket's %.*s",
                       TT_STR_ARG(tt_json_str_of(aspect)));
     }
     return tt_json_set_str(plan->object.doc, plan->object.root, "status.changedTime", when);
@@ -151,9 +151,8 @@ static bool tell_drift(struct bucket_plan *plan)
 static struct tt_condition drifted(const struct bucket_plan *plan)
 {
     bool is_ignored = plan->is.drift == TT_DRIFT_IGNORE;
-    struct tt_str what = is_gone(plan) ? TT_STR("somebody has removed the bucket")
-                                       : TT_STR("somebody has changed the bucket: status.drift "
-                                                "says what");
+    struct tt_str what = is_gone(plan) ? TT_STR("the bucket was deleted externally")
+                                       : TT_STR("the bucket was changed externally; see status.drift");
     return (struct tt_condition){"Ready", is_ignored && !is_gone(plan) ? "True" : "False",
                                  !is_ignored     ? "Drifted"
                                  : is_gone(plan) ? "NotFound"
@@ -170,14 +169,13 @@ static struct tt_condition condition_of(const struct bucket_plan *plan)
     if (tt_str_eq_c(state_of(plan), "foreign")) {
         return (struct tt_condition){
             "Ready", "False", "NameConflict",
-            TT_STR("there is a bucket of this name that is not this object's: it is left alone; "
-                   "adopt: true takes it over")};
+            TT_STR("a bucket with this name exists and is not owned by this object; set adopt: true to adopt it")};
     }
     if (plan->is.is_drifted) {
         return drifted(plan);
     }
     return (struct tt_condition){"Ready", "True", "Synced",
-                                 TT_STR("the bucket is as it should be")};
+                                 TT_STR("the bucket is in sync")};
 }
 
 static int tell(struct bucket_plan *plan, struct tt_err *err)

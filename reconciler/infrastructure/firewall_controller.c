@@ -69,12 +69,12 @@ static struct tt_condition condition_of(const struct rule *rule)
     const char *text =
         rule->changed > 0
             ? tt_arena_printf(rule->pass->arena,
-                              "somebody has changed it on %lld of %lld servers%s",
+                              "drifted on %lld of %lld servers%s",
                               (long long)rule->changed, (long long)rule->chosen,
-                              is_ignored ? ", which spec.driftPolicy says to ignore" : "")
-            : tt_arena_printf(rule->pass->arena, "on %lld of %lld servers%s",
+                              is_ignored ? " (ignored by spec.driftPolicy)" : "")
+            : tt_arena_printf(rule->pass->arena, "enforced on %lld of %lld servers%s",
                               (long long)rule->in_force, (long long)rule->chosen,
-                              is_done ? "" : "; a provider without firewalls never does it");
+                              is_done ? "" : "; a provider without firewall support never enforces it");
     return (struct tt_condition){"Ready", is_done ? "True" : "False",
                                  is_done      ? "Enforced"
                                  : is_drifted ? "Drifted"

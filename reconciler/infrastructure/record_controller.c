@@ -339,9 +339,8 @@ static int in_place(struct record_plan *plan, struct tt_err *err)
     if (plan->is.matches && !tt_drift_note_applied(plan->pass, &plan->view, &plan->object, NULL)) {
         return TT_TOO_LARGE(err, "the record set status");
     }
-    struct tt_str how = plan->is.matches ? TT_STR("the name server has them as wanted")
-                                         : TT_STR("the records were changed on the server, which "
-                                                  "spec.driftPolicy says to ignore");
+    struct tt_str how = plan->is.matches ? TT_STR("the records on the name server match the spec")
+                                         : TT_STR("the records were changed on the server (ignored by spec.driftPolicy)");
     int r = tell(plan, "True", "Synced", how, err);
     return r == TT_OK ? save(plan, err) : r;
 }
@@ -368,8 +367,7 @@ static int failed(struct record_plan *plan, const struct tt_effect_row *row, str
                          : row->code == TT_ECONFLICT ? "Conflict"
                                                      : "Refused";
     const char *way_out = tt_view_is_deleting(&plan->view)
-                              ? "; with spec.deletionPolicy: Retain the object goes and leaves "
-                                "its records"
+                              ? "; set spec.deletionPolicy: Retain to delete the object and keep its records"
                               : "";
     const char *message =
         tt_arena_printf(plan->pass->arena, "%.*s%s", TT_STR_ARG(row->message), way_out);
@@ -428,7 +426,7 @@ static int carry_out(struct record_plan *plan, enum record_action action, struct
         return in_place(plan, err);
     case RECORD_ABANDON:
         tt_pass_event(plan->pass, &plan->view, TT_EVENT_WARNING, "RecordsOrphaned",
-                      "the records stay in the zone: somebody else has changed them");
+                      "the records remain in the zone because they were changed externally");
         return let_go(plan, err);
     case RECORD_LET_GO:
         return let_go(plan, err);
@@ -446,8 +444,7 @@ static int carry_out(struct record_plan *plan, enum record_action action, struct
         break;
     case RECORD_REFUSE:
         r = tell(plan, "False", "NotOwned",
-                 TT_STR("the zone has other records of this name and type: remove them, or take "
-                        "them over with spec.adopt: true"),
+                 TT_STR("the zone has other records of this name and type: remove them, or adopt them with spec.adopt: true"),
                  err);
         break;
     }
@@ -466,8 +463,7 @@ static int act(struct record_plan *plan, struct tt_err *err)
     }
     if (was_in_vain(plan)) {
         r = tell(plan, "False", "NotApplied",
-                 TT_STR("the name server accepts the records but does not have them: is there a "
-                        "CNAME of that name, or is it delegated?"),
+                 TT_STR("the name server accepts the records but does not return them: check for a CNAME or a delegation of that name"),
                  err);
         return r == TT_OK ? save(plan, err) : r;
     }

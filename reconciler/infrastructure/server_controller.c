@@ -231,7 +231,7 @@ static bool tell_made(struct server_plan *plan, struct tt_str address)
         tt_str_eq(when, tt_view_str(&plan->view, "status.provisionTime"))) {
         return true;
     }
-    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Created", "a machine at %.*s",
+    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Created", "created a machine at %.*s",
                   TT_STR_ARG(address));
     return tt_json_set_str(plan->object.doc, plan->object.root, "status.provisionTime", when);
 }
@@ -279,14 +279,12 @@ static struct tt_condition running(const struct server_plan *plan)
     bool is_drifted = plan->drift.differences != NULL && plan->is.drift == TT_DRIFT_REPORT;
     if (!plan->is.can_look && plan->is.drift != TT_DRIFT_REPAIR) {
         return (struct tt_condition){"Ready", "True", "Running",
-                                     TT_STR("the provider has said that it can be used; it cannot "
-                                            "look without repairing, so nobody looks again")};
+                                     TT_STR("the provider reported the machine ready; it has no read-only refresh, so the machine is not checked again")};
     }
     return is_drifted ? (struct tt_condition){"Ready", "True", "Drifted",
-                                              TT_STR("it can be used, but somebody has changed its "
-                                                     "firewall: status.drift says how")}
+                                              TT_STR("the machine is ready, but its firewall has drifted: see status.drift")}
                       : (struct tt_condition){"Ready", "True", "Running",
-                                              TT_STR("the provider says that it can be used")};
+                                              TT_STR("the provider reports that the machine is ready")};
 }
 
 static bool tell_running(struct server_plan *plan)
@@ -305,8 +303,8 @@ static bool tell_down(struct server_plan *plan)
     char *message = tt_arena_printf(plan->pass->arena, "%.*s%s", TT_STR_ARG(plan->down),
                                     plan->is.drift == TT_DRIFT_REPAIR ? "; " TT_DRIFT_WAITS
                                     : plan->is.drift == TT_DRIFT_REPORT
-                                        ? ", though nobody has asked for that here"
-                                        : ", which spec.driftPolicy says to ignore");
+                                        ? ", which was not requested through this Server"
+                                        : " (ignored by spec.driftPolicy)");
     const struct tt_condition ready = {"Ready", "False",
                                        plan->is.drift == TT_DRIFT_IGNORE ? "NotFound" : "Drifted",
                                        tt_str_c(message)};
@@ -359,7 +357,7 @@ static int mend(struct server_plan *plan, struct tt_err *err)
 {
     bool is_due = false;
     struct tt_str what =
-        plan->down.len > 0 ? plan->down : TT_STR("somebody has changed its firewall");
+        plan->down.len > 0 ? plan->down : TT_STR("the firewall was changed externally");
     int r = tt_drift_take_turn(plan->pass, &plan->view, &plan->object, what, &is_due, err);
     if (r != TT_OK || !is_due) {
         return r == TT_OK ? tell(plan, err) : r;

@@ -85,7 +85,7 @@ static yyjson_mut_val *request_of(const struct software_plan *plan, const struct
 static bool tell_installing(struct software_plan *plan, struct software *software)
 {
     const struct tt_condition ready = {"Ready", "False", "Installing",
-                                       TT_STR("it is being installed")};
+                                       TT_STR("the software is being installed")};
     return software->is.is_same ||
            tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready);
 }
@@ -198,7 +198,7 @@ static int tell(struct software_plan *plan, struct software *software, struct tt
     int64_t generation = tt_view_i64(&software->view, "metadata.generation", 0);
     const struct tt_condition ready =
         is_installed
-            ? (struct tt_condition){"Ready", "True", "Installed", TT_STR("it is installed")}
+            ? (struct tt_condition){"Ready", "True", "Installed", TT_STR("the software is installed")}
             : (struct tt_condition){"Ready", "False", "InstallFailed", software->run.message};
     bool ok =
         (!is_installed || (tell_anew(plan, software) &&
@@ -215,7 +215,7 @@ static int tell_no_server(struct software_plan *plan, struct software *software,
 {
     const struct tt_condition ready = {"Ready", "False", "ServerNotReady",
                                        plan->server.item == NULL
-                                           ? TT_STR("there is no Server of that name")
+                                           ? TT_STR("the Server does not exist")
                                            : TT_STR("the Server is not ready")};
     return tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready)
                ? save(plan, software, err)

@@ -172,7 +172,7 @@ static void probed(void *ctx, const char *why)
     work->out_count--;
     work->effector->out_count--;
     if (!work->is_ending) {
-        judge(target, was_late ? "it does not answer in time" : why);
+        judge(target, was_late ? "the health check timed out" : why);
     }
     if (was_late && !work->has_news && !work->is_ending) {
         probe(target); /* the next round has already started */

@@ -105,14 +105,14 @@ static void answered(struct work *work, const struct dns_answer *answer)
     if (answer->outcome == DNS_REFUSED) {
         finish(work, TT_FAIL(&work->err, TT_EFORBIDDEN, "%s", answer->message));
     } else if (answer->outcome == DNS_CHANGED) {
-        finish(work, TT_FAIL(&work->err, TT_ECONFLICT, "the records have changed meanwhile"));
+        finish(work, TT_FAIL(&work->err, TT_ECONFLICT, "the records were changed concurrently"));
     } else if (!work->is_look) {
         finish(work, TT_OK);
     } else if (!work->wants_write) {
         record_set_tell(&work->set, answer, work->call->arena, &work->result);
         finish(work, tt_buf_ok(&work->result)
                          ? TT_OK
-                         : TT_FAIL(&work->err, TT_ETOOLARGE, "more records than we can hold"));
+                         : TT_FAIL(&work->err, TT_ETOOLARGE, "the records exceed the size limit"));
     } else if (record_set_fits(&work->set, answer, work->call->arena)) {
         finish(work, TT_OK); /* an earlier attempt succeeded */
     } else {
@@ -153,7 +153,7 @@ static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
     struct work *work = stream->data;
     (void)buf;
     if (size < 0) {
-        finish(work, TT_FAIL_UV(&work->err, (int)size, "the name server ends the connection"));
+        finish(work, TT_FAIL_UV(&work->err, (int)size, "the name server closed the connection"));
     } else if (size > 0 && tt_sm_state(&work->sm) == ASKING) {
         work->received.len += (size_t)size;
         read_answer(work);
@@ -196,7 +196,7 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
     struct work *work = ctx;
     work->dial = NULL;
     if (code != TT_OK) {
-        finish(work, TT_FAIL(&work->err, code, "the name server: %s", tt_err_cause(err)));
+        finish(work, TT_FAIL(&work->err, code, "cannot reach the name server: %s", tt_err_cause(err)));
         return;
     }
     int r = uv_read_start((uv_stream_t *)&work->socket, give_room, received);
@@ -224,7 +224,7 @@ static int read_entry(struct tt_effect_call *call, const char *entry, const char
     }
     value = tt_str_trim(value);
     *ret = r == TT_OK ? tt_arena_strndup(call->arena, value.ptr, value.len) : NULL;
-    return r == TT_OK && *ret == NULL ? TT_FAIL(err, TT_ETOOLARGE, "no room for the key") : r;
+    return r == TT_OK && *ret == NULL ? TT_FAIL(err, TT_ETOOLARGE, "the TSIG key exceeds the size limit") : r;
 }
 
 static int read_key(struct tt_effect_call *call, struct dns_key *ret, struct tt_err *err)
@@ -290,7 +290,7 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 {
     struct work *work = call->work;
     (void)self;
-    finish(work, TT_FAIL(&work->err, TT_ETIMEOUT, "the name server %.*s does not answer",
+    finish(work, TT_FAIL(&work->err, TT_ETIMEOUT, "the name server %.*s does not respond",
                          TT_STR_ARG(tt_json_get_str(call->request, "server"))));
 }
 

@@ -78,7 +78,7 @@ static int parse_record(const struct dns_record_set *set, const char *name, stru
                              : LDNS_STATUS_ERR;
     ldns_rdf_deep_free(origin);
     if (status != LDNS_STATUS_OK) {
-        return TT_FAIL(err, TT_EINVALID, "\"%.*s\" is no value of type %s: %s",
+        return TT_FAIL(err, TT_EINVALID, "\"%.*s\" is not a valid %s value: %s",
                        TT_STR_ARG(tt_str_head(value, 128)), set->type,
                        ldns_get_errorstr_by_id(status));
     }
@@ -120,7 +120,7 @@ static int push_conditions(ldns_rr_list *list, const struct dns_record_set *expe
         TT_AUTO_FREE char *hex = tt_str_xdup(expected->values[i]);
         ldns_rdf *rdata = ldns_rdf_new_frm_str(LDNS_RDF_TYPE_HEX, hex);
         if (rdata == NULL) {
-            return TT_FAIL(err, TT_EINVALID, "what is expected is not written in hex");
+            return TT_FAIL(err, TT_EINVALID, "the expected record data is not valid hex");
         }
         ldns_rr *rr = bare_record(name, type, LDNS_RR_CLASS_IN);
         ldns_rr_push_rdf(rr, rdata);
@@ -134,7 +134,7 @@ static int push_conditions(ldns_rr_list *list, const struct dns_record_set *expe
 static int check_type(const struct dns_record_set *set, ldns_rr_type *ret, struct tt_err *err)
 {
     *ret = ldns_get_rr_type_by_name(set->type);
-    return *ret != 0 ? TT_OK : TT_FAIL(err, TT_EINVALID, "%s is no type of records", set->type);
+    return *ret != 0 ? TT_OK : TT_FAIL(err, TT_EINVALID, "%s is not a record type", set->type);
 }
 
 /* Signs and serializes the packet. Always frees it. */
@@ -160,8 +160,8 @@ static int finish(ldns_pkt *packet, const struct dns_record_set *about, const st
     ldns_pkt_free(packet);
     if (status != LDNS_STATUS_OK || message.size > DNS_MESSAGE_SIZE_MAX) {
         dns_message_free(&message);
-        return TT_FAIL(err, TT_EINVALID, "the message cannot be made%s: %s",
-                       key->name != NULL ? ", look at the key's secret and algorithm" : "",
+        return TT_FAIL(err, TT_EINVALID, "cannot build the DNS message%s: %s",
+                       key->name != NULL ? " (check the key's secret and algorithm)" : "",
                        ldns_get_errorstr_by_id(status));
     }
     *ret_message = message;
@@ -182,11 +182,11 @@ int dns_query(const struct dns_record_set *about, const struct dns_key *key,
     }
     ldns_rdf *owner = ldns_dname_new_frm_str(name);
     if (owner == NULL) {
-        return TT_FAIL(err, TT_EINVALID, "%s is no name", name);
+        return TT_FAIL(err, TT_EINVALID, "%s is not a valid name", name);
     }
     ldns_pkt *packet = ldns_pkt_query_new(owner, type, LDNS_RR_CLASS_IN, 0); /* takes ownership of the name */
     return packet != NULL ? finish(packet, about, key, ret_message, err)
-                          : TT_FAIL(err, TT_EINVALID, "no question can be made for %s", name);
+                          : TT_FAIL(err, TT_EINVALID, "cannot build a query for %s", name);
 }
 
 int dns_update(const struct dns_record_set *set, const struct dns_record_set *expected,
@@ -217,7 +217,7 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
         return r;
     }
     return packet != NULL ? finish(packet, set, key, ret_message, err)
-                          : TT_FAIL(err, TT_EINVALID, "%s is no zone", set->zone);
+                          : TT_FAIL(err, TT_EINVALID, "%s is not a valid zone", set->zone);
 }
 
 /* ---- reading ---- */
@@ -317,7 +317,7 @@ static int read_values(const ldns_rr_list *list, const char *name, ldns_rr_type 
     }
     ldns_rdf_deep_free(owner);
     if (!fits) {
-        return TT_FAIL(err, TT_ETOOLARGE, "more records than we can hold");
+        return TT_FAIL(err, TT_ETOOLARGE, "the records exceed the size limit");
     }
     answer->value_count = make_set(answer->values, found);
     answer->rdata_count = make_set(answer->rdata, found);
@@ -363,8 +363,7 @@ static void read_code(ldns_pkt_rcode code, const struct dns_message *asked, stru
     case LDNS_RCODE_REFUSED:
     case LDNS_RCODE_NOTAUTH:
         hint = asked->key->name != NULL
-                   ? ": does it allow this key to update the zone, and are both clocks "
-                     "right?"
+                   ? ": check that this key may update the zone and that both clocks are correct"
                    : ": updates may need a key, see spec.tsigSecretRef";
         break;
     case LDNS_RCODE_FORMERR:
@@ -376,9 +375,9 @@ static void read_code(ldns_pkt_rcode code, const struct dns_message *asked, stru
     }
     char *name = ldns_pkt_rcode2str(code);
     answer->outcome = DNS_REFUSED;
-    answer->message = tt_arena_printf(arena, "the name server answers %s for the zone %s%s",
+    answer->message = tt_arena_printf(arena, "the name server returned %s for the zone %s%s",
                                       name != NULL ? name : "an error", asked->about->zone, hint);
-    answer->message = answer->message != NULL ? answer->message : "the name server refuses";
+    answer->message = answer->message != NULL ? answer->message : "the name server rejected the request";
     LDNS_FREE(name);
 }
 
@@ -387,7 +386,7 @@ static int check_answer(const struct dns_message *asked, struct tt_str bytes, ld
 {
     const struct dns_key *key = asked->key;
     if (ldns_pkt_id(packet) != asked->id || !ldns_pkt_qr(packet)) {
-        return TT_FAIL(err, TT_EPROTO, "the name server answers something else");
+        return TT_FAIL(err, TT_EPROTO, "the name server's response does not match the request");
     }
     /* An error response may be unsigned, because the server may have rejected the signature.
      * NXDOMAIN is a normal response and must be signed. */
@@ -399,7 +398,7 @@ static int check_answer(const struct dns_message *asked, struct tt_str bytes, ld
                              asked->mac)) {
         return TT_OK;
     }
-    return TT_FAIL(err, TT_EPROTO, "the answer is not signed with the key %s", key->name);
+    return TT_FAIL(err, TT_EPROTO, "the response is not signed with the key %s", key->name);
 }
 
 /* Returns the section that holds the records. For a delegated name the server returns a referral,
@@ -422,7 +421,7 @@ int dns_answer(const struct dns_message *asked, struct tt_str bytes, struct tt_a
     struct dns_answer answer = {.outcome = DNS_DONE};
     ldns_status status = ldns_wire2pkt(&packet, (const uint8_t *)bytes.ptr, bytes.len);
     if (status != LDNS_STATUS_OK) {
-        return TT_FAIL(err, TT_EPROTO, "the name server's answer cannot be read: %s",
+        return TT_FAIL(err, TT_EPROTO, "cannot parse the name server's response: %s",
                        ldns_get_errorstr_by_id(status));
     }
     int r = check_answer(asked, bytes, packet, err);

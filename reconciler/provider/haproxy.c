@@ -114,7 +114,7 @@ static void heard(struct work *work)
     }
     int r = haproxy_read(answer, &work->now, &work->err);
     if (r == TT_OK && !tt_buf_ok(&work->now)) {
-        r = TT_FAIL(&work->err, TT_ETOOLARGE, "the section has too many servers");
+        r = TT_FAIL(&work->err, TT_ETOOLARGE, "the backend has too many servers");
     }
     if (r != TT_OK || work->is_over || !is_as_seen(work)) {
         finish(work, r);
@@ -184,7 +184,7 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
     uv_buf_t line = uv_buf_init(work->line.ptr, (unsigned)work->line.len);
     work->dial = NULL;
     if (code != TT_OK) {
-        hang_up(work, TT_FAIL(&work->err, code, "the load balancer: %s", tt_err_cause(err)));
+        hang_up(work, TT_FAIL(&work->err, code, "cannot reach the load balancer: %s", tt_err_cause(err)));
         return;
     }
     tt_sm_move(&work->sm, TALKING);
@@ -194,7 +194,7 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
         r = uv_write(&work->write, (uv_stream_t *)&work->socket, &line, 1, sent);
     }
     if (r < 0) {
-        hang_up(work, TT_FAIL_UV(&work->err, r, "talk to the load balancer"));
+        hang_up(work, TT_FAIL_UV(&work->err, r, "communicate with the load balancer"));
     }
 }
 
@@ -222,7 +222,7 @@ static void fired(struct tt_timer *timer)
         tt_sm_move(&work->sm, DIALLING);
         begin(work);
     } else {
-        hang_up(work, TT_FAIL(&work->err, TT_ETIMEOUT, "the load balancer does not answer"));
+        hang_up(work, TT_FAIL(&work->err, TT_ETIMEOUT, "the load balancer does not respond"));
     }
 }
 
@@ -253,7 +253,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
         begin(work);
     } else {
         tt_sm_init(&work->sm, &machine, HANGING_UP);
-        finish(work, TT_FAIL(&work->err, TT_EINVALID, "the load balancer cannot be told this"));
+        finish(work, TT_FAIL(&work->err, TT_EINVALID, "invalid command for the load balancer"));
     }
 }
 
@@ -266,7 +266,7 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     if (tt_sm_state(&work->sm) == RESTING) {
         finish(work, TT_OK);
     } else if (!work->is_watch && tt_sm_state(&work->sm) != ENDING) {
-        hang_up(work, TT_FAIL(&work->err, TT_ETIMEOUT, "the load balancer does not answer"));
+        hang_up(work, TT_FAIL(&work->err, TT_ETIMEOUT, "the load balancer does not respond"));
     }
 }
 

@@ -116,13 +116,12 @@ int haproxy_read(struct tt_str answer, struct tt_buf *json, struct tt_err *err)
     struct table table;
     struct tt_json_writer w;
     if (tt_str_starts(answer, TT_STR("No such proxy"))) {
-        return TT_FAIL(err, TT_ENOTFOUND, "it has no backend section of that name");
+        return TT_FAIL(err, TT_ENOTFOUND, "HAProxy has no backend of that name");
     }
     if (!tt_str_starts(answer, TT_STR("# ")) || tt_str_find(answer, '\0') >= 0 ||
         !tt_str_cut(&answer, '\n', &line) || !read_titles(tt_str_skip(line, 2), &table)) {
         return TT_FAIL(err, TT_EPROTO,
-                       "what answers there is not the runtime API of HAProxy 2.5 or later, with "
-                       "\"level admin\"");
+                       "the endpoint is not the runtime API of HAProxy 2.5 or later with \"level admin\"");
     }
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);

@@ -195,7 +195,7 @@ static int take_credentials(struct tt_effect_call *call, yyjson_val *input,
     request->auth = auth_of(request);
     return request->auth != TT_WEB_AUTH_NONE || (request->ca_pem.len > 0 && !is_signed)
                ? TT_OK
-               : TT_FAIL(err, TT_ENOTFOUND, "there is no Secret %.*s with %s", TT_STR_ARG(name),
+               : TT_FAIL(err, TT_ENOTFOUND, "cannot find a Secret %.*s with %s", TT_STR_ARG(name),
                          is_signed ? "accessKeyId and secretAccessKey"
                                    : "token, username and password, or ca.crt");
 }
@@ -209,7 +209,7 @@ static int ask(struct tt_web_effector *self, struct work *work, struct tt_err *e
     struct tt_str url = tt_json_get_str(input, "ApiEndpoint");
     if (!tt_egress_allows(url, self->hosts)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "the servers may not call %s%.*s: their option --egress names hosts",
+                       "calls to %s%.*s are not allowed: add the host to the servers' --egress option",
                        tt_egress_is_plain(url) ? "http://" : "https://",
                        TT_STR_ARG(tt_egress_host(url)));
     }

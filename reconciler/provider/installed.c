@@ -39,13 +39,12 @@ int tt_installed_find(const char *dir, struct tt_str name, struct tt_arena *aren
     const char *path =
         is_plain(name) ? tt_arena_printf(arena, "%s/%.*s", dir, TT_STR_ARG(name)) : NULL;
     if (path == NULL || stat(path, &info) != 0) {
-        return TT_FAIL(err, TT_ENOTFOUND, "there is no provider %.*s on this server",
+        return TT_FAIL(err, TT_ENOTFOUND, "the provider %.*s is not installed on this server",
                        TT_STR_ARG(tt_str_head(name, NAME_SIZE_MAX)));
     }
     if (!is_trusted(dir, S_IFDIR) || !is_trusted(path, S_IFREG)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "the provider %.*s, or its folder, can be changed by others than its owner, "
-                       "or belongs to neither root nor the server's user",
+                       "the provider %.*s and its directory must be owned by root or the server's user, and writable only by their owner",
                        TT_STR_ARG(name));
     }
     *ret_path = path;

@@ -69,7 +69,7 @@ static void answered(void *ctx, const struct tt_web_end *end)
 {
     struct tt_probe *probe = ctx;
     bool is_good = end->code == TT_OK && end->status >= 200 && end->status < 400;
-    (void)snprintf(probe->why, sizeof probe->why, "it answers with status %u", end->status);
+    (void)snprintf(probe->why, sizeof probe->why, "the server responded with status %u", end->status);
     probe->done(probe->ctx, is_good ? NULL : end->code != TT_OK ? end->message : probe->why);
     tt_free(probe);
 }

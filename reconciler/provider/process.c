@@ -113,9 +113,9 @@ static int explain(const struct tt_process_call *call, const struct guard_report
     case GUARD_EXITED:
         return TT_OK;
     case GUARD_SIGNALLED:
-        return TT_FAIL(err, TT_ETIMEOUT, "the program was ended by signal %d", report->value);
+        return TT_FAIL(err, TT_ETIMEOUT, "the program was killed by signal %d", report->value);
     case GUARD_TIMED_OUT:
-        return TT_FAIL(err, TT_ETIMEOUT, "the program was not done in time");
+        return TT_FAIL(err, TT_ETIMEOUT, "the program timed out");
     case GUARD_CANCELLED:
         return TT_FAIL(err, TT_ETIMEOUT, "the program was cancelled");
     case GUARD_NOT_STARTED:
@@ -274,7 +274,7 @@ static int make_dir(struct tt_process_call *call, const struct tt_process_reques
     if (mkdtemp(dir) == NULL) {
         int code = errno;
         tt_free(dir);
-        return TT_FAIL_ERRNO(err, code, "make a directory in %s", call->runner->dir);
+        return TT_FAIL_ERRNO(err, code, "create a directory in %s", call->runner->dir);
     }
     call->dir = dir;
     int r = TT_OK;
@@ -415,7 +415,7 @@ int tt_process_start(struct tt_process_runner *runner, const struct tt_process_r
         return TT_FAIL(err, TT_EINVALID, "too many arguments, variables or files");
     }
     if (runner->call_count == runner->calls_max) {
-        return TT_FAIL(err, TT_EBUSY, "too many programs at a time");
+        return TT_FAIL(err, TT_EBUSY, "too many programs are running");
     }
     struct tt_process_call *call = new_call(runner, request);
     int r = make_dir(call, request, err);

@@ -76,9 +76,8 @@ static int judge(const struct tt_process_end *end, bool has_answer, bool is_over
     struct tt_str reason = last_line(end->log);
     if (is_overdue) {
         return TT_FAIL(err, TT_ETIMEOUT,
-                       "the program gave no answer in time and was ended; it is begun again. See "
-                       "whether what it talks to answers, or raise spec.timeoutSeconds%s%.*s",
-                       reason.len > 0 ? ". Its last words: " : "", TT_STR_ARG(reason));
+                       "the program timed out and was killed; it will be retried. Check the service that it calls, or increase spec.timeoutSeconds%s%.*s",
+                       reason.len > 0 ? ". Last output: " : "", TT_STR_ARG(reason));
     }
     if (end->code != TT_OK) {
         return TT_FAIL(err, end->code, "%s%s%.*s", end->message, reason.len > 0 ? ": " : "",
@@ -91,7 +90,7 @@ static int judge(const struct tt_process_end *end, bool has_answer, bool is_over
     }
     return has_answer ? TT_OK
                       : TT_FAIL(err, TT_ETIMEOUT,
-                                "the program did not answer with one JSON object of at most %d KiB",
+                                "the program did not write one JSON object of at most %d KiB",
                                 ANSWER_SIZE_MAX >> 10);
 }
 
@@ -123,7 +122,7 @@ static int read_files(struct work *work, struct tt_err *err)
         struct tt_process_file *file = &work->files[work->file_count];
         struct tt_str name = tt_json_get_str(item, "name");
         if (i == FILES_MAX) {
-            return TT_FAIL(err, TT_EINVALID, "a program gets at most %d files", FILES_MAX);
+            return TT_FAIL(err, TT_EINVALID, "a program can have at most %d files", FILES_MAX);
         }
         int r = tt_effect_secret(work->call, tt_json_get_str(item, "secret.namespace"),
                                  tt_json_get_str(item, "secret.name"),
@@ -133,7 +132,7 @@ static int read_files(struct work *work, struct tt_err *err)
         }
         file->name = tt_arena_strndup(work->call->arena, name.ptr, name.len);
         if (file->name == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "no room for a program's files");
+            return TT_FAIL(err, TT_ETOOLARGE, "the program's files exceed the size limit");
         }
         work->file_count++;
     }

@@ -62,7 +62,7 @@ static int note_made(struct reader *reader, yyjson_mut_val *val)
             r = tt_map_set(reader->made[i], name, reader, NULL);
         }
     }
-    return r == TT_OK ? r : TT_FAIL(reader->err, TT_ETOOLARGE, "a Stack makes too much");
+    return r == TT_OK ? r : TT_FAIL(reader->err, TT_ETOOLARGE, "the Stack has too many ConfigMaps or Secrets");
 }
 
 /* Visits the name, unless it is not a valid object name. */

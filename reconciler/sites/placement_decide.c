@@ -472,7 +472,7 @@ static void divide(struct decider *decider, yyjson_val *work)
 /* Converts the error of an input callback. */
 static int cannot_ask(const struct decider *decider, int r)
 {
-    return r == TT_EUNAVAILABLE ? TT_FAIL(decider->err, r, "what sites were told does not open")
+    return r == TT_EUNAVAILABLE ? TT_FAIL(decider->err, r, "cannot decrypt a Delivery")
            : r == TT_OK         ? r
                                 : TT_TOO_LARGE(decider->err, "the namespace's placement data");
 }

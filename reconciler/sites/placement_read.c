@@ -16,7 +16,7 @@ static int keep(void *ctx, const struct tt_view *view, struct tt_err *err)
     const struct filling *filling = ctx;
     struct placement_rows_of *to = filling->to;
     if (view->root == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s does not open", TT_STR_ARG(view->ref.name));
+        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt %.*s", TT_STR_ARG(view->ref.name));
     }
     if (tt_view_is_deleting(view)) {
         return TT_OK;

@@ -308,11 +308,11 @@ static void note_move(struct placement_plan *plan, const struct placement_wish *
     const struct tt_view *placement = &plan->rows.placements.views[wish->placement];
     if (is_moved(wish) && !was_moved) {
         tt_pass_event(plan->pass, placement, TT_EVENT_WARNING, "SiteLost",
-                      "%.*s %s: the other sites do its part of %.*s", TT_STR_ARG(wish->site),
-                      is_refused ? "refuses" : "is not heard", TT_STR_ARG(wish->name));
+                      "%.*s %s: its share of %.*s fails over to the other sites", TT_STR_ARG(wish->site),
+                      is_refused ? "refuses" : "is unreachable", TT_STR_ARG(wish->name));
     } else if (was_moved && !is_moved(wish)) {
         tt_pass_event(plan->pass, placement, TT_EVENT_NORMAL, "SiteRecovered",
-                      "%.*s is back, and does its part of %.*s", TT_STR_ARG(wish->site),
+                      "%.*s has recovered and runs its share of %.*s again", TT_STR_ARG(wish->site),
                       TT_STR_ARG(wish->name));
     }
 }
@@ -395,7 +395,7 @@ static int look(struct placement_plan *plan, size_t at, struct delivery *deliver
     }
     r = peek_key(plan, place->key, &delivery->view, err);
     return r == TT_OK && delivery->view.item != NULL && delivery->view.root == NULL
-               ? TT_FAIL(err, TT_EUNAVAILABLE, "the Delivery %.*s does not open",
+               ? TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt the Delivery %.*s",
                          TT_STR_ARG(place->ref.name))
                : r;
 }
@@ -663,9 +663,7 @@ static int judge(struct placement_plan *plan, size_t at, struct tt_err *err)
     hold_judge(hold, tt_json_str_of(yyjson_obj_get(marks, key)));
     if (hold->is_held) {
         plan->held = tt_arena_printf(plan->pass->arena,
-                                     "%u of %u workloads at %.*s would go, end or have their pods "
-                                     "replaced. If that is meant: "
-                                     "tuttictl site confirm %.*s %.*s=%s",
+                                     "%u of %u workloads at %.*s would be deleted, stopped or restarted. To confirm, run: tuttictl site confirm %.*s %.*s=%s",
                                      hold->lost, hold->had, TT_STR_ARG(hold->site),
                                      TT_STR_ARG(hold->site), TT_STR_ARG(plan->ns), hold->sign);
         tt_pass_event(plan->pass, site, TT_EVENT_WARNING, "Held", "%s", plan->held);
@@ -736,8 +734,7 @@ static int tell_failure(struct placement_plan *plan, struct tt_err *err)
     struct tt_str cause = tt_str_c(tt_err_cause(err)); /* may be truncated within a character */
     const char *failure =
         tt_arena_printf(plan->pass->arena,
-                        "nothing of this namespace changes at the sites, since the Placement %.*s "
-                        "cannot be followed: %.*s",
+                        "changes to this namespace are not propagated, because the Placement %.*s cannot be applied: %.*s",
                         TT_STR_ARG(name), TT_STR_ARG(tt_utf8_head(cause, cause.len)));
     for (size_t i = 0; i < plan->rows.placements.count; i++) {
         plan->tallies[i].failure = failure;

@@ -16,7 +16,7 @@ enum { SILENT_MS = 30000 };
 static bool hear(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
 {
     const struct tt_condition ready = {"Ready", "True", "HeartbeatReceived",
-                                       TT_STR("the site reports")};
+                                       TT_STR("the site is sending heartbeats")};
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(pass->now_ms, text));
     int64_t beat = tt_view_i64(site, "status.heartbeat", 0);
@@ -31,9 +31,9 @@ static bool miss(struct tt_pass *pass, const struct tt_view *site, struct tt_obj
 {
     const struct tt_condition joined = {
         "Ready", "Unknown", "HeartbeatMissed",
-        TT_STR("the site does not report; what it runs is not known, and goes on")};
+        TT_STR("the site has stopped sending heartbeats; its workloads keep running, but their state is unknown")};
     const struct tt_condition invited = {"Ready", "Unknown", "NotJoined",
-                                         TT_STR("the site has not reported yet")};
+                                         TT_STR("the site has not sent a heartbeat yet")};
     uint64_t heard_ms = 0;
     bool was_heard = tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heard_ms);
     if (was_heard && heard_ms + SILENT_MS > pass->now_ms) {
@@ -52,14 +52,14 @@ static int make_namespace(struct tt_pass *pass, struct tt_str site, struct tt_er
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = tt_str_c(name)};
     struct tt_view view;
     int r = name != NULL ? tt_pass_get(pass, &ref, &view, err)
-                         : TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace");
+                         : TT_FAIL(err, TT_ETOOLARGE, "the site's namespace exceeds the size limit");
     if (r != TT_OK || view.item != NULL) {
         return r;
     }
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
     yyjson_mut_val *root = TT_JSON_BUILD(doc, "{metadata: {name: %}}", TT_IN(name));
     if (root == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace");
+        return TT_FAIL(err, TT_ETOOLARGE, "the site's namespace exceeds the size limit");
     }
     yyjson_mut_doc_set_root(doc, root);
     return tt_pass_create(pass, tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Namespace")),
@@ -79,7 +79,7 @@ static int reconcile_site(struct tt_controller *self, struct tt_pass *pass,
     int64_t beat = tt_view_i64(view, "status.heartbeat", 0);
     bool is_new = beat != 0 && beat != tt_view_i64(view, "status.observedHeartbeat", 0);
     if (!(is_new ? hear(pass, view, &object) : miss(pass, view, &object))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a site");
+        return TT_FAIL(err, TT_ETOOLARGE, "the Site status exceeds the size limit");
     }
     return tt_pass_update_status(pass, view, &object, err);
 }

@@ -30,9 +30,9 @@ static int64_t ready_of(const struct tally_said *said)
  * start. */
 static struct tt_str lag_of(const struct tally_said *said, bool is_applied, bool is_settled)
 {
-    return !is_applied                         ? TT_STR("is not there yet")
+    return !is_applied                         ? TT_STR("not applied yet")
            : ready_of(said) < said->replicas   ? TT_STR("has pods that are not ready")
-           : said->replicas > 0 && !is_settled ? TT_STR("has pods that are not the new ones")
+           : said->replicas > 0 && !is_settled ? TT_STR("has pods that are not updated yet")
                                                : TT_STR("");
 }
 
@@ -46,8 +46,7 @@ static void note_open(struct tally *tally, struct tt_arena *arena,
 {
     if (wish->is_open && tally->open == NULL) {
         tally->open = tt_arena_printf(arena,
-                                      "the sites have what is wanted; what %s/%.*s names only when "
-                                      "it runs, by .$, they need to have themselves",
+                                      "the sites are up to date; the objects that %s/%.*s names at run time with .$ must exist at the sites",
                                       wish->resource, TT_STR_ARG(wish->name));
     }
 }
@@ -70,7 +69,7 @@ enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
     }
     note_open(tally, arena, wish);
     struct tt_str refusal = is_answered ? tt_view_str(delivery, "status.message") : TT_STR("");
-    struct tt_str why = refusal.len > REFUSAL_SIZE_MAX ? TT_STR("refused; its Delivery says why")
+    struct tt_str why = refusal.len > REFUSAL_SIZE_MAX ? TT_STR("rejected; see its Delivery for the reason")
                         : refusal.len > 0              ? refusal
                                                        : lag_of(said, is_applied, is_settled);
     const char **what = refusal.len > 0 ? &tally->refusal : &tally->lagging;
@@ -87,9 +86,9 @@ void tally_lose(struct tally *tally, struct tt_arena *arena, const struct tally_
     struct tt_str refusal = tt_view_str(said->delivery, "status.message");
     bool is_left = said->wish->is_left;
     *(is_left ? &tally->left : &tally->lost) = tt_arena_printf(
-        arena, "%s the work of %.*s until it is back%s%.*s",
-        is_left ? "nobody does" : "the others do", TT_STR_ARG(said->wish->site),
-        refusal.len > 0 ? "; it says: " : "", TT_STR_ARG(tt_utf8_head(refusal, REFUSAL_SIZE_MAX)));
+        arena, "%s the workloads of %.*s until it recovers%s%.*s",
+        is_left ? "no site runs" : "other sites run", TT_STR_ARG(said->wish->site),
+        refusal.len > 0 ? "; it reports: " : "", TT_STR_ARG(tt_utf8_head(refusal, REFUSAL_SIZE_MAX)));
 }
 
 void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct placement_wish *wish,
@@ -116,7 +115,7 @@ static void miss(struct tally *tally, const struct tally_sites *sites, const str
     }
     if (!is_lost) {
         tally->silent =
-            tt_arena_printf(sites->arena, "%.*s is silent: what it runs is as it said last",
+            tt_arena_printf(sites->arena, "%.*s is unreachable: showing its last reported state",
                             TT_STR_ARG(site->ref.name));
     }
     tally->silences = tally->silences != NULL ? tally->silences : yyjson_mut_arr(sites->doc);
@@ -145,7 +144,7 @@ static void find_unknown(struct tally *tally, const struct tally_sites *sites,
             (sites->count == 0 ||
              bsearch(&name, sites->views, sites->count, sizeof sites->views[0], by_name) == NULL)) {
             tally->unknown =
-                tt_arena_printf(sites->arena, "spec.siteNames has %.*s, and there is no such site",
+                tt_arena_printf(sites->arena, "spec.siteNames lists %.*s, but no such site exists",
                                 TT_STR_ARG(tt_utf8_head(name, NAME_SIZE_MAX)));
         }
     }
@@ -201,7 +200,7 @@ static struct tt_condition condition_of(const struct tally *tally, const char *h
     }
     return (struct tt_condition){"Ready", "True", "Placed",
                                  tally->open != NULL ? tt_str_c(tally->open)
-                                                     : TT_STR("the sites have what is wanted")};
+                                                     : TT_STR("all sites are up to date")};
 }
 
 int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_view *placement,
@@ -240,5 +239,5 @@ int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_
               tt_json_set_str(object.doc, object.root, "status.lastHeartbeatTime", tally->heard));
     }
     return ok ? tt_pass_update_status(pass, placement, &object, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "the status of a Placement has no room");
+              : TT_FAIL(err, TT_ETOOLARGE, "the Placement status exceeds the size limit");
 }

@@ -127,7 +127,7 @@ static int write_result(struct work *work, bool has_all, struct tt_buf *buf, str
     tt_json_c(&w, "action", actions[op->action]);
     tt_json_object_end(&w);
     return tt_buf_ok(buf) ? TT_OK
-                          : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large to keep");
+                          : TT_FAIL(err, TT_ETOOLARGE, "the resource's state is too large to store");
 }
 
 /* Completes a preview with what the plan cannot derive itself: {action, why}. */
@@ -152,7 +152,7 @@ static void tell_forecast(struct work *work)
     if (op->action == TF_REPLACE && may_replace) {
         tt_json_c(&w, "action", "replace");
     } else if (op->action == TF_REPLACE) {
-        tt_buf_c(&why, " cannot be changed in place, and spec.replace is Never: it stays as it is");
+        tt_buf_c(&why, " cannot be changed in place, and spec.replace is Never: the resource remains unchanged");
     }
     if (op->action == TF_REPLACE) {
         tt_json_str(&w, "why", tt_buf_view(&why));
@@ -200,7 +200,7 @@ static void done(struct tf_operation *op, const struct tt_err *err)
             tf_session_retire(work->member.session);
         }
         finish(work, op->is_applied ? TT_ETIMEOUT : TT_EUNAVAILABLE,
-               TT_STR("the provider did not answer in time"), TT_STR_NONE);
+               TT_STR("the provider did not respond in time"), TT_STR_NONE);
     } else {
         work->is_given_up = true;
         tf_session_give_up(&work->member);
@@ -304,7 +304,7 @@ static int settings_of(struct work *work, yyjson_val *given, yyjson_val *secrets
 {
     *ret = given != NULL ? yyjson_val_mut_copy(work->doc, given) : yyjson_mut_obj(work->doc);
     return *ret != NULL ? add_secrets(work, secrets, *ret, err)
-                        : TT_FAIL(err, TT_ETOOLARGE, "there is too much set");
+                        : TT_FAIL(err, TT_ETOOLARGE, "the arguments exceed the size limit");
 }
 
 static int take_private(struct work *work, struct tt_str base64, struct tt_err *err)
@@ -312,7 +312,7 @@ static int take_private(struct work *work, struct tt_str base64, struct tt_err *
     char *bytes = tt_arena_alloc(work->arena, base64.len + 1);
     ptrdiff_t size = bytes != NULL ? tt_base64_decode(base64, bytes, base64.len) : -1;
     if (size < 0) {
-        return TT_FAIL(err, TT_EINVALID, "what the provider remembers of it cannot be read");
+        return TT_FAIL(err, TT_EINVALID, "cannot decode the resource's private state");
     }
     work->op.private_bytes = tt_str(bytes, (size_t)size);
     return TT_OK;
@@ -332,7 +332,7 @@ static int take_foreign_state(struct work *work, struct tt_str secret, struct tt
     TT_IGNORE(tt_effect_secret(work->call, ns, secret, TT_STR("private"), &private_text, NULL));
     return tt_str_to_i64(version, &work->op.state_version)
                ? take_private(work, private_text, err)
-               : TT_FAIL(err, TT_EINVALID, "its schema_version is no number");
+               : TT_FAIL(err, TT_EINVALID, "the imported schema_version is not a number");
 }
 
 static int take_own_state(struct work *work, struct tt_str sealed, struct tt_err *err)
@@ -471,7 +471,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     tt_arena_hold_secret(work->arena);
     work->doc = tt_json_new(work->arena);
     if (may_exist(call)) {
-        finish(work, TT_ETIMEOUT, TT_STR("a server ended while it was made"), TT_STR_NONE);
+        finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"), TT_STR_NONE);
     } else if (join(self, work, &err) != TT_OK) {
         refuse(work, &err);
     }

@@ -178,11 +178,11 @@ static void plugin_ended(void *ctx, const struct tt_err *err)
 {
     struct tf_session *session = ctx;
     if (err != NULL) {
-        TT_LOG(TT_LOG_WARN, "terraform", "a provider has ended", TT_F_ERR(err));
+        TT_LOG(TT_LOG_WARN, "terraform", "a provider exited", TT_F_ERR(err));
     }
     if (session->err.code == TT_OK) {
         TT_IGNORE(TT_FAIL(&session->err, err != NULL ? err->code : TT_EUNAVAILABLE, "%s",
-                          err != NULL ? tt_err_cause(err) : "the provider was ended"));
+                          err != NULL ? tt_err_cause(err) : "the provider was stopped"));
     }
     session->plugin = NULL;
     tt_sm_move(&session->sm, GONE);
@@ -234,7 +234,7 @@ static int write_settings(struct tf_session *session, struct tt_buf *buf, struct
     if (r == TT_OK) {
         tf_value_write(buf, schema.type, value);
     }
-    return r == TT_OK && !tt_buf_ok(buf) ? TT_FAIL(err, TT_ETOOLARGE, "it is too large") : r;
+    return r == TT_OK && !tt_buf_ok(buf) ? TT_FAIL(err, TT_ETOOLARGE, "exceeds the size limit") : r;
 }
 
 static int ask(struct tf_session *session, bool is_check, struct tt_err *err)
@@ -372,7 +372,7 @@ static int new_session(struct tf_host *host, const struct tf_session_wish *wish,
     int r = tt_map_set(host->sessions, tt_str(fingerprint, DIGEST_SIZE), session, NULL);
     if (r != TT_OK) {
         tt_free(session);
-        return TT_FAIL(err, r, "%d providers run here already", SESSIONS_MAX);
+        return TT_FAIL(err, r, "the limit of %d running providers is reached", SESSIONS_MAX);
     }
     session->host = host;
     session->sha256 = tt_str_xdup(wish->sha256);
@@ -420,7 +420,7 @@ void tf_session_retire(struct tf_session *session)
 {
     withdraw(session);
     if (session->err.code == TT_OK) {
-        TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider does not answer"));
+        TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider does not respond"));
     }
 }
 
@@ -466,7 +466,7 @@ static void on_tick(struct tt_timer *timer)
         struct tf_session *session = value;
         bool is_ready = tt_sm_state(&session->sm) == READY;
         if (!is_ready && now > session->since_ms + START_MS && session->err.code == TT_OK) {
-            TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider was not ready in %d s",
+            TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE, "the provider was not ready within %d s",
                               START_MS / 1000));
             tf_plugin_stop(session->plugin); /* plugin_ended notifies the members */
         } else if (is_ready && session->member_count == 0 && now > session->since_ms + IDLE_MS) {

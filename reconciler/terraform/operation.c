@@ -38,7 +38,7 @@ static int keep(struct tf_operation *op, ProtobufCBinaryData bytes, struct tt_st
     char *copy =
         tt_arena_strndup(op->arena, bytes.len > 0 ? (const char *)bytes.data : "", bytes.len);
     *ret = tt_str(copy, bytes.len);
-    return copy != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the provider's answer is too large");
+    return copy != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the provider's response is too large");
 }
 
 static int write_value(struct tf_operation *op, yyjson_mut_val *value, struct tt_str *ret,
@@ -49,7 +49,7 @@ static int write_value(struct tf_operation *op, yyjson_mut_val *value, struct tt
     tf_value_write(&bytes, op->schema.type, value);
     return tt_buf_ok(&bytes) && value != NULL
                ? keep(op, (ProtobufCBinaryData){bytes.len, (uint8_t *)bytes.ptr}, ret, err)
-               : TT_FAIL(err, TT_ETOOLARGE, "its values are too large");
+               : TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
 }
 
 /* Copies and decodes a MessagePack value of a response. A value in JSON is an error. */
@@ -63,7 +63,7 @@ static int take_value(struct tf_operation *op, const Tutti__Tfplugin__DynamicVal
         return value == NULL || value->json.len == 0
                    ? TT_OK
                    : TT_FAIL(err, TT_EPROTO,
-                             "the provider answers in JSON, which is not supported");
+                             "the provider responded in JSON, which is not supported");
     }
     int r = keep(op, value->msgpack, ret_bytes, err);
     return r == TT_OK ? tf_value_read(op->doc, op->schema.type, *ret_bytes, ret_value, err) : r;
@@ -123,7 +123,7 @@ static int take_arguments(struct tf_operation *op, struct tt_err *err)
     size_t i, n;
     yyjson_mut_val *key, *item;
     if (all == NULL || taken == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "its values are too large");
+        return TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
     }
     int r = tf_settings_of(op->doc, op->schema.type, op->state, all, err);
     yyjson_mut_obj_foreach(all, i, n, key, item)
@@ -131,7 +131,7 @@ static int take_arguments(struct tf_operation *op, struct tt_err *err)
         struct tt_str name = tt_json_mut_str_of(key);
         if (r == TT_OK && tt_json_member(op->arguments, name) == NULL &&
             !tt_json_put(op->doc, taken, name, tt_json_copy(op->doc, item))) {
-            return TT_FAIL(err, TT_ETOOLARGE, "its values are too large");
+            return TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
         }
     }
     op->arguments = all;
@@ -234,7 +234,7 @@ static int hear_import(struct tf_operation *op, enum step *ret_next, struct tt_e
         }
     }
     return r != TT_OK ? r
-                      : TT_FAIL(err, TT_ENOTFOUND, "the provider finds nothing with the ID %.*s",
+                      : TT_FAIL(err, TT_ENOTFOUND, "the provider found no resource with the ID %.*s",
                                 TT_STR_ARG(op->import));
 }
 
@@ -254,7 +254,7 @@ static int hear_read(struct tf_operation *op, enum step *ret_next, struct tt_err
     r = r == TT_OK ? take_value(op, reply->new_state, &op->state_bytes, &op->state, err) : r;
     r = r == TT_OK ? keep(op, reply->private_, &op->private_bytes, err) : r;
     if (r == TT_OK && !is_there(op) && op->import.len > 0 && op->state_json.len == 0) {
-        return TT_FAIL(err, TT_ENOTFOUND, "there is nothing with the ID %.*s",
+        return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s",
                        TT_STR_ARG(op->import));
     }
     *ret_next = after_read(op);
@@ -327,7 +327,7 @@ static int hear_plan(struct tf_operation *op, enum step *ret_next, struct tt_err
                  : yyjson_mut_arr_size(op->forces) > 0   ? TF_REPLACE
                                                          : TF_UPDATE;
     if (op->action == TF_CREATE && op->planned.len > PLANNED_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "its state would have %zu KiB, and %d are kept",
+        return TT_FAIL(err, TT_ETOOLARGE, "the resource's state would be %zu KiB, but the limit is %d",
                        op->planned.len >> 10, PLANNED_SIZE_MAX >> 10);
     }
     /* A resource that was deleted since the refresh is created by a new request without a state.
@@ -351,7 +351,7 @@ static int hear_apply(struct tf_operation *op, enum step *ret_next, struct tt_er
 {
     const Tutti__Tfplugin__ApplyResponse *reply = (const void *)op->call.reply;
     if (take_value(op, reply->new_state, &op->state_bytes, &op->state, err) != TT_OK) {
-        return TT_FAIL(err, TT_ETIMEOUT, "it was done, and the provider's answer cannot be read");
+        return TT_FAIL(err, TT_ETIMEOUT, "the change was applied, but the provider's response cannot be decoded");
     }
     int r = keep(op, reply->private_, &op->private_bytes, err);
     r = r == TT_OK ? tf_diagnose(reply->diagnostics, reply->n_diagnostics, err) : r;
@@ -400,7 +400,7 @@ static int go(struct tf_operation *op, enum step step, struct tt_err *err)
     op->step = (int)step;
     op->call = (struct tt_unary){.done = answered, .ctx = op};
     return ask.type_name != NULL ? steps[step].ask(&ask)
-                                 : TT_FAIL(err, TT_ETOOLARGE, "its type has a long name");
+                                 : TT_FAIL(err, TT_ETOOLARGE, "the type name is too long");
 }
 
 /* Converts an RPC error or undecodable response from a provider that is still running. For an
@@ -442,7 +442,7 @@ int tf_operation_start(struct tf_operation *op, struct tt_err *err)
     op->doc = tt_json_new(op->arena);
     op->action = TF_NOTHING;
     if (op->doc == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room to work in");
+        return TT_FAIL(err, TT_ETOOLARGE, "the operation exceeds the memory limit");
     }
     int r = tf_description_schema(tf_session_description(op->session), op->type_name, op->arena,
                                   &op->schema, err);

@@ -102,13 +102,13 @@ static void process_ended(void *ctx, const struct tt_process_end *how)
     bool is_ours = plugin->is_stopped && how->code != TT_OK && words.len == 0;
     plugin->process = NULL;
     if (plugin->err.code == TT_OK && words.len > 0) {
-        TT_IGNORE(TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider has ended: %.*s",
+        TT_IGNORE(TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %.*s",
                           TT_STR_ARG(words)));
     } else if (plugin->err.code == TT_OK && !is_ours) {
         TT_IGNORE(
             how->code != TT_OK
-                ? TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider has ended: %s", how->message)
-                : TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider has ended with status %d",
+                ? TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %s", how->message)
+                : TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited with status %d",
                           how->exit_status));
     }
     end(plugin);
@@ -135,12 +135,12 @@ int tf_handshake_read(struct tt_str line, unsigned *ret_protocol, struct tt_str 
     }
     if (count < HANDSHAKE_PARTS || !tt_str_eq_c(parts[0], "1") ||
         !tt_str_to_u64(parts[1], &protocol)) {
-        return TT_FAIL(err, TT_EPROTO, "the program is no Terraform provider");
+        return TT_FAIL(err, TT_EPROTO, "the program is not a Terraform provider");
     }
     if ((protocol != 5 && protocol != 6) || !tt_str_eq_c(parts[2], "unix") ||
         !tt_str_eq_c(tt_str_trim(parts[4]), "grpc") || parts[3].len == 0) {
         return TT_FAIL(err, TT_EPROTO,
-                       "the provider speaks neither protocol 5 nor 6 over a socket");
+                       "the provider supports neither protocol 5 nor 6 over a Unix socket");
     }
     *ret_protocol = (unsigned)protocol;
     *ret_path = parts[3];
@@ -154,7 +154,7 @@ static int open_client(struct tf_plugin *plugin, struct tt_str path, struct tt_e
         now.st_dev != plugin->checked.st_dev ||
         now.st_ctim.tv_sec != plugin->checked.st_ctim.tv_sec ||
         now.st_ctim.tv_nsec != plugin->checked.st_ctim.tv_nsec) {
-        return TT_FAIL(err, TT_ECONFLICT, "%s was changed while it was started", plugin->path);
+        return TT_FAIL(err, TT_ECONFLICT, "%s was modified while it was starting", plugin->path);
     }
     TT_AUTO_FREE char *unix_path = tt_str_xdup(path);
     const struct tt_http_client_config config = {

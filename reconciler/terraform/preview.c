@@ -46,7 +46,7 @@ static int read_run(const struct tt_forecast_subject *about, struct tt_effect_qu
         return TT_OK;
     }
     if (key == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a forecast");
+        return TT_FAIL(err, TT_ETOOLARGE, "the preview request exceeds the size limit");
     }
     question->key = tt_str_c(key);
     const struct tt_item *item = tt_version_get(about->version, question->key);
@@ -107,5 +107,5 @@ int resource_foresee(struct tt_effector *self, const struct tt_forecast_subject 
               (state.len == 0 || tt_json_set_str(doc, wish, "state", state)) &&
               tt_json_set(doc, wish, "mayReplace", yyjson_mut_bool(doc, may_replace));
     question->request = wish;
-    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for a forecast");
+    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the preview request exceeds the size limit");
 }

@@ -236,16 +236,12 @@ static struct tt_condition needs_replacement(const struct resource_plan *plan)
     TT_AUTO_BUF struct tt_buf forces;
     tt_buf_init(&forces, FORCES_SIZE_MAX);
     const char *text = tt_arena_printf(plan->pass->arena,
-                                       "it cannot be changed to what is wanted in place: "
-                                       "status.changes says in what it differs, and %.*s would "
-                                       "replace it. spec.replace: WhenNeeded lets it be made anew",
+                                       "the resource cannot be updated in place (see status.changes): %.*s forces a replacement. Set spec.replace: WhenNeeded to allow it",
                                        TT_STR_ARG(forces_of(plan, &forces)));
     char *flaw = plan->flaw.len == 0
                      ? NULL
                      : tt_arena_printf(plan->pass->arena,
-                                       "it was made in part. spec.replace: WhenNeeded lets it be "
-                                       "made anew; if it is well, set spec.import to its ID. The "
-                                       "provider said: %.*s",
+                                       "the resource was only partly created. Set spec.replace: WhenNeeded to recreate it or, if it is healthy, set spec.import to its ID. Provider error: %.*s",
                                        TT_STR_ARG(plan->flaw));
     return (struct tt_condition){.type = "Ready",
                                  .status = "False",
@@ -262,9 +258,8 @@ static struct tt_condition drifted(const struct resource_plan *plan)
                                  !is_ignored ? "Drifted"
                                  : is_gone   ? "NotFound"
                                              : "Synced",
-                                 is_gone ? TT_STR("somebody has removed it")
-                                         : TT_STR("somebody has changed it: status.drift says "
-                                                  "what")};
+                                 is_gone ? TT_STR("the resource was deleted externally")
+                                         : TT_STR("the resource was changed externally: see status.drift")};
 }
 
 static struct tt_condition ready_of(const struct resource_plan *plan)
@@ -294,7 +289,7 @@ static struct tt_condition ready_of(const struct resource_plan *plan)
     return (struct tt_condition){.type = "Ready",
                                  .status = "True",
                                  .reason = "Synced",
-                                 .message = TT_STR("the provider has it as it is wanted")};
+                                 .message = TT_STR("the resource matches the spec")};
 }
 
 /* Copies a field of the result to the status, or removes it. */
@@ -370,10 +365,9 @@ static int tell_no_provider(struct resource_plan *plan, const struct tt_view *ma
     bool is_there = plan->provider.item != NULL, is_made = maker->item != NULL;
     char *message =
         tt_arena_printf(plan->pass->arena,
-                        is_made    ? "the Provider %.*s has made it: name that one, or import it "
-                                     "into another object"
-                        : is_there ? "the Provider %.*s is not for this namespace"
-                                   : "there is no Provider %.*s",
+                        is_made    ? "the Provider %.*s created this resource: specify that Provider, or import it into another object"
+                        : is_there ? "the Provider %.*s does not allow this namespace"
+                                   : "the Provider %.*s does not exist",
                         TT_STR_ARG(is_made ? maker->ref.name : resource_provider_name(plan)));
     const struct tt_condition ready = {.type = "Ready",
                                        .status = "False",

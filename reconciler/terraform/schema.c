@@ -46,8 +46,7 @@ static int decode(const ProtobufCMessageDescriptor *type, struct tt_str bytes,
     *ret = tt_unary_decode(type, bytes, arena);
     return *ret != NULL ? TT_OK
                         : TT_FAIL(err, TT_EPROTO,
-                                  "the provider's schema cannot be read, or is "
-                                  "too large");
+                                  "the provider's schema is malformed or too large");
 }
 
 int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, struct tt_err *err)
@@ -88,7 +87,7 @@ static int look_through(struct tf_description *description, struct tt_arena *are
         }
     }
     return r == TT_OK && !tt_wire_done(&in)
-               ? TT_FAIL(err, TT_EPROTO, "the provider's schema cannot be read")
+               ? TT_FAIL(err, TT_EPROTO, "the provider's schema is malformed")
                : r;
 }
 
@@ -149,7 +148,7 @@ int tf_description_schema(const struct tf_description *description, struct tt_st
     struct tt_str bytes = TT_STR("");
     ProtobufCMessage *message = NULL;
     if (!find(description, name, &bytes) && name.len > 0) {
-        return TT_FAIL(err, TT_ENOTFOUND, "the provider has no %.*s",
+        return TT_FAIL(err, TT_ENOTFOUND, "the provider has no type %.*s",
                        TT_STR_ARG(tt_str_head(name, NAME_SHOWN_MAX)));
     }
     int r = decode(&tutti__tfplugin__schema__descriptor, bytes, arena, &message, err);

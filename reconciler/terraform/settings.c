@@ -37,11 +37,11 @@ static int set_text(struct setting *s, yyjson_mut_val *given, yyjson_mut_val **r
         return checked(s, tt_json_copy(s->doc, given), ret);
     }
     if (!yyjson_mut_is_bool(given) && !tt_json_is_number(given)) {
-        return misfit(s, "a text");
+        return misfit(s, "a string");
     }
     tt_json_mut_write(&text, given);
     return tt_buf_ok(&text) ? checked(s, yyjson_mut_strncpy(s->doc, text.ptr, text.len), ret)
-                            : misfit(s, "a text");
+                            : misfit(s, "a string");
 }
 
 static int set_number(struct setting *s, yyjson_mut_val *given, yyjson_mut_val **ret)
@@ -105,7 +105,7 @@ static int set_items(struct setting *s, const struct tf_type *type, yyjson_mut_v
     yyjson_mut_val *list = yyjson_mut_arr(s->doc);
     if (!yyjson_mut_is_arr(given) ||
         (type->kind == TF_TUPLE && yyjson_mut_arr_size(given) != type->field_count)) {
-        return misfit(s, "a list of as many items as it has");
+        return misfit(s, "a list of the expected length");
     }
     yyjson_mut_arr_foreach(given, i, n, item)
     {
@@ -151,7 +151,7 @@ static int set_field(struct setting *s, const struct tf_field *field, yyjson_mut
     bool is_given = given != NULL && !yyjson_mut_is_null(given);
     s->name = field->name;
     if (is_given && field->is_computed && !field->is_optional && !field->is_required) {
-        return TT_FAIL(s->err, TT_EINVALID, "%.*s is set by the provider only",
+        return TT_FAIL(s->err, TT_EINVALID, "%.*s is read-only: the provider computes it",
                        TT_STR_ARG(tt_str_head(field->name, NAME_SHOWN_MAX)));
     }
     if (is_given) {
@@ -179,7 +179,7 @@ static int set_object(struct setting *s, const struct tf_type *type, yyjson_mut_
     yyjson_mut_obj_foreach(given, i, n, key, item)
     {
         if (tf_type_field(type, tt_json_mut_str_of(key)) == NULL) {
-            return TT_FAIL(s->err, TT_EINVALID, "there is no argument %.*s",
+            return TT_FAIL(s->err, TT_EINVALID, "unknown argument %.*s",
                            TT_STR_ARG(tt_str_head(tt_json_mut_str_of(key), NAME_SHOWN_MAX)));
         }
     }
@@ -228,7 +228,7 @@ static int set_value(struct setting *s, const struct tf_type *type, yyjson_mut_v
 int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *given,
                 yyjson_mut_val **ret_value, struct tt_err *err)
 {
-    struct setting s = {.doc = doc, .name = TT_STR("what is set"), .err = err};
+    struct setting s = {.doc = doc, .name = TT_STR("the configuration"), .err = err};
     return set_value(&s, type, given != NULL ? given : yyjson_mut_obj(doc), ret_value);
 }
 
@@ -269,8 +269,7 @@ static int set_of_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjso
     const struct tf_type *ruled = tf_type_ruled(field->type);
     if (field->is_sensitive) {
         return TT_FAIL(err, TT_EINVALID,
-                       "%.*s is secret and cannot be written down: spec.argumentSecrets must say "
-                       "where it comes from",
+                       "%.*s is sensitive and cannot be stored in the spec: provide it with spec.argumentSecrets",
                        TT_STR_ARG(tt_str_head(field->name, NAME_SHOWN_MAX)));
     }
     if (ruled == field->type) {

@@ -24,7 +24,7 @@ static int full(struct builder *b)
 
 static int nonsense(struct builder *b)
 {
-    return TT_FAIL(b->err, TT_EPROTO, "the provider's schema has a type that is none");
+    return TT_FAIL(b->err, TT_EPROTO, "the provider's schema contains an invalid type");
 }
 
 static struct tf_type *new_type(struct builder *b, enum tf_kind kind)

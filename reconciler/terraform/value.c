@@ -406,7 +406,7 @@ int tf_value_read(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str
     yyjson_mut_val *value = bytes.len <= TF_VALUE_SIZE_MAX ? read_value(&in, type) : NULL;
     if (value == NULL || in.left.len > 0) {
         return TT_FAIL(err, TT_EPROTO,
-                       "the provider has sent a value that does not fit its schema");
+                       "the provider returned a value that does not match its schema");
     }
     *ret_value = value;
     return TT_OK;

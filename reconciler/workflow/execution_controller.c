@@ -209,14 +209,14 @@ static int start(struct play *play, struct tt_err *err)
         return r != TT_OK ? r : TT_TOO_LARGE(err, "the execution status");
     }
     if (tt_view_i64(&play->view, "spec.depth", 0) > DEPTH_MAX) {
-        return give_up(play, "States.Runtime", TT_STR("too many executions within each other"),
+        return give_up(play, "States.Runtime", TT_STR("executions are nested too deeply"),
                        err);
     }
     if (machine.item == NULL) {
         bool is_plain = tt_view_str(&play->view, "spec.alias").len == 0 &&
                         tt_view_i64(&play->view, "spec.version", 0) == 0;
         return give_up(play, "States.Runtime",
-                       is_plain ? TT_STR("there is no StateMachine of that name")
+                       is_plain ? TT_STR("the StateMachine does not exist")
                                 : TT_STR("the StateMachine has no such version or alias"),
                        err);
     }
@@ -273,7 +273,7 @@ static int load(struct play *play, struct tt_err *err)
     if (tt_json_read(arena, machine, &machine_doc, NULL) ||
         tt_json_parse(arena, tasks, TT_JSON_DUPLICATES_REFUSE, NULL, &tasks_doc, NULL) ||
         make_machine(play, yyjson_doc_get_root(machine_doc), NULL) != TT_OK) {
-        return give_up(play, "States.Runtime", TT_STR("what was known of the execution is lost"),
+        return give_up(play, "States.Runtime", TT_STR("the execution's stored state is missing or unreadable"),
                        err);
     }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(tasks_doc);
@@ -356,7 +356,7 @@ static int commit(struct play *play, struct tt_err *err)
     int r = TT_OK;
     if (!tasks_fit(play)) {
         r = give_up(play, "States.DataLimitExceeded",
-                    TT_STR("the tasks that wait have more input than can be kept"), err);
+                    TT_STR("the input of the pending tasks exceeds the size limit"), err);
     }
     r = r == TT_OK ? tasks_settle(play, err) : r;
     if (r != TT_OK || !play->has_stepped) {
@@ -554,7 +554,7 @@ static int reconcile_execution(struct tt_controller *self, struct tt_pass *pass,
     tt_journal_open(&play.journal, &play.object, pass->now_ms);
     r = r == TT_OK ? plan_execution(&play, err) : r;
     if (r == TT_EBUSY) { /* a partial step must never commit */
-        r = TT_FAIL(err, TT_ETOOLARGE, "a step of the execution does not fit into a transaction");
+        r = TT_FAIL(err, TT_ETOOLARGE, "a step of the execution exceeds the transaction size limit");
     }
     tt_journal_close(&play.journal);
     tt_asl_machine_free(play.machine);
@@ -601,7 +601,7 @@ static void execution_observe(struct tt_controller *self, const struct tt_change
 static void execution_reset(struct tt_controller *base)
 {
     tt_index_free(self_of(base)->inner);
-    self_of(base)->inner = tt_index_new("executions within executions", INDEX_MAX);
+    self_of(base)->inner = tt_index_new("nested executions", INDEX_MAX);
 }
 
 static void execution_free(struct tt_controller *base)

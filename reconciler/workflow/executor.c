@@ -406,7 +406,7 @@ static bool hear_machine(const struct play *play, yyjson_mut_val *task, const st
     if (!is_ours(task, view) || !tt_view_controller(view, &kind, &name, &uid) ||
         !tt_str_eq(uid, tt_view_uid(&play->view))) {
         return fail(signal, TT_STR("StepFunctions.ExecutionAlreadyExistsException"),
-                    TT_STR("there is an execution of that name"));
+                    TT_STR("an execution with this name already exists"));
     }
     bool is_waited_for = tt_json_mut_get_str(task, "sync").len > 0;
     if (begin(play, task, signal) || (is_waited_for && submit(play, task, view, signal))) {
@@ -431,7 +431,7 @@ bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_vi
     }
     if (tt_json_member(task, TT_STR("refused")) != NULL) {
         return fail(signal, TT_STR("StepFunctions.ExecutionLimitExceeded"),
-                    TT_STR("there are too many executions within executions of the outermost one"));
+                    TT_STR("the root execution has too many nested executions"));
     }
     if (tt_json_member(task, TT_STR("machineMissing")) != NULL) {
         struct tt_arena *arena = play->pass->arena;
@@ -444,11 +444,11 @@ bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_vi
     }
     if (view->item == NULL) {
         return fail(signal, TT_STR("States.TaskFailed"),
-                    TT_STR("what stands for the task was deleted before it was done"));
+                    TT_STR("the task's backing object was deleted before the task finished"));
     }
     if (remembered(task) != MACHINE && !is_ours(task, view)) {
         return fail(signal, TT_STR("States.TaskFailed"),
-                    TT_STR("another object has the name of what stands for the task"));
+                    TT_STR("another object has the name of the task's backing object"));
     }
     switch (remembered(task)) {
     case PERSON:
@@ -482,7 +482,7 @@ int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_
     int r = tt_pass_edit(play->pass, view, &object, err);
     if (r == TT_OK &&
         !tt_json_set(object.doc, object.root, "spec.stop", yyjson_mut_true(object.doc))) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "no room to stop an execution");
+        r = TT_FAIL(err, TT_ETOOLARGE, "stop execution: memory limit exceeded");
     }
     return r == TT_OK ? tt_pass_update(play->pass, view, &object, TT_PART_MAIN, err) : r;
 }

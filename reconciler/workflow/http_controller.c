@@ -85,7 +85,7 @@ static yyjson_mut_val *fail(const struct http_plan *plan, const char *error, str
 /* Fails a Task whose request is too large, because a retry cannot succeed. */
 static int refuse(struct http_plan *plan, struct tt_err *err)
 {
-    yyjson_mut_val *status = fail(plan, TOO_LARGE, TT_STR("the request is larger than allowed"));
+    yyjson_mut_val *status = fail(plan, TOO_LARGE, TT_STR("the request exceeds the size limit"));
     return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
                ? tt_pass_replace(plan->pass, &plan->view, &plan->object, err)
                : TT_TOO_LARGE(err, "the task status");
@@ -292,7 +292,7 @@ static void http_observe(struct tt_controller *base, const struct tt_change *cha
 static void http_reset(struct tt_controller *base)
 {
     tt_index_free(self_of(base)->idle);
-    self_of(base)->idle = tt_index_new("tasks of functions", IDLE_MAX);
+    self_of(base)->idle = tt_index_new("unclaimed function tasks", IDLE_MAX);
 }
 
 static void http_free(struct tt_controller *base)

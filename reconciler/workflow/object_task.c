@@ -83,11 +83,11 @@ static int act(const struct play *play, yyjson_mut_val *task, struct tt_err *err
     yyjson_mut_val *wish = tt_json_member(task, TT_STR("make"));
     struct tt_view view;
     if (kind == NULL || ref.name.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "there is no such kind, or metadata.name is missing");
+        return TT_FAIL(err, TT_EBADREQUEST, "the kind is unknown or metadata.name is missing");
     }
     if (tt_str_eq_c(ref.group, WORKFLOW_GROUP) && tt_str_eq_c(ref.resource, "executions") &&
         tt_str_eq(ref.name, play->view.ref.name)) { /* this pass already writes it */
-        return TT_FAIL(err, TT_EBADREQUEST, "an execution does not delete itself");
+        return TT_FAIL(err, TT_EBADREQUEST, "an execution cannot modify or delete itself");
     }
     (void)tt_json_remove_path(wish, "metadata.namespace"); /* always the execution's namespace */
     int r = tt_pass_get(play->pass, &ref, &view, err);
@@ -99,7 +99,7 @@ static int act(const struct play *play, yyjson_mut_val *task, struct tt_err *err
         return r == TT_OK && view.item != NULL ? tt_pass_delete(play->pass, &view, -1, err) : r;
     }
     if (view.item != NULL && tt_str_eq_c(tt_json_mut_get_str(task, "do"), "create")) {
-        return TT_FAIL(err, TT_EEXISTS, "%.*s \"%.*s\" is there already", TT_STR_ARG(ref.resource),
+        return TT_FAIL(err, TT_EEXISTS, "%.*s \"%.*s\" already exists", TT_STR_ARG(ref.resource),
                        TT_STR_ARG(ref.name));
     }
     return view.item == NULL ? create(play, kind, wish, err) : change(play, &view, wish, err);
@@ -119,7 +119,7 @@ int object_task_do(struct play *play, yyjson_mut_val *task, struct tt_err *err)
                                                  tt_str_c(tt_err_cause(&why)));
     (void)tt_json_remove(task, TT_STR("make")); /* known to exist */
     play->is_unfinished = true;
-    return is_good ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for the tasks of an execution");
+    return is_good ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "record the execution's tasks: memory limit exceeded");
 }
 
 /* ---- results ---- */
@@ -144,7 +144,7 @@ static bool is_settled(const struct play *play, yyjson_mut_val *task, const stru
         return false;
     }
     const char *text = tt_arena_strndup(play->pass->arena, missing, strlen(missing));
-    *ret_failure = text != NULL ? tt_str_c(text) : TT_STR("it has failed");
+    *ret_failure = text != NULL ? tt_str_c(text) : TT_STR("the object has failed");
     return true;
 }
 
@@ -155,7 +155,7 @@ bool object_task_hear(const struct play *play, yyjson_mut_val *task, const struc
     bool is_delete = tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete");
     bool is_sync = tt_json_mut_get_str(task, "sync").len > 0;
     if (failed.len == 0 && view->item == NULL && !is_delete) {
-        failed = TT_STR("the object was deleted meanwhile");
+        failed = TT_STR("the object was deleted before the task finished");
     }
     if (failed.len == 0 && is_sync &&
         (is_delete ? view->item != NULL : !is_settled(play, task, view, &failed))) {

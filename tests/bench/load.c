@@ -231,11 +231,11 @@ static int check_options(struct load_options *options, struct tt_err *err)
     if (!options->mode || options->endpoint_count == 0 || !options->ca_path ||
         !options->cert_path || !options->key_path) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--mode, --endpoint, --ca, --cert and --key are needed");
+                       "--mode, --endpoint, --ca, --cert and --key are required");
     }
     if (!has_signature(options)) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "--target, --date, --authorization and --body are needed");
+                       "--target, --date, --authorization and --body are required");
     }
     if (!has_objects(options)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--objects must be positive");
@@ -247,7 +247,7 @@ static int check_options(struct load_options *options, struct tt_err *err)
                        LOAD_CONNECTIONS_MAX);
     }
     if (options->mode->is_watch && (options->rate <= 0 || options->windows)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "watch modes need --rate and know no --windows");
+        return TT_FAIL(err, TT_EBADREQUEST, "watch modes require --rate and do not support --windows");
     }
     return 0;
 }
@@ -287,7 +287,7 @@ static int parse_options(int argc, char **argv, struct load_options *options, st
     int c;
     while ((c = getopt_long(argc, argv, "", longs, &index)) != -1) {
         if (c != 0) {
-            return TT_FAIL(err, TT_EBADREQUEST, "see the head of tests/bench/load.c");
+            return TT_FAIL(err, TT_EBADREQUEST, "invalid option: see the usage in tests/bench/load.c");
         }
         int r = take_option(&defs[index], optarg, options, err);
         if (r < 0) {

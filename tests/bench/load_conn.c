@@ -216,7 +216,7 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
         nghttp2_submit_request(conn->session, NULL, nv, count, is_write ? &provider : NULL, op);
     conn->is_dirty = true;
     if (op->stream_id < 0) {
-        load_conn_lose(conn, "no more streams");
+        load_conn_lose(conn, "cannot open another stream");
     }
 }
 

@@ -112,7 +112,7 @@ class Snapshots:
         while directory.newest()[0] == before:
             left = begin + self.limit_s - time.monotonic()
             if left <= 0:
-                raise self.error(name, f"there is no new file ({answer})")
+                raise self.error(name, f"no new snapshot file ({answer})")
             answer = self.ask(name, left)
         durable = time.monotonic()
         self.settle(name, begin + self.limit_s)
@@ -143,7 +143,7 @@ class Snapshots:
         except BenchError:
             generation, first, _ = directory.watermark()
             raise self.error(
-                name, f"the log still has segment {directory.oldest_segment()}, needed are those "
+                name, f"the log still has segment {directory.oldest_segment()} but needs only those "
                 f"from {first} (watermark {generation} of {from_generation})") from None
 
     def error(self, name, why):

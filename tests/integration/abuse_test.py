@@ -100,7 +100,7 @@ class Abuse(unittest.TestCase):
             self.assertLess(self.rss_mib(), RSS_MAX_MIB)
             if blows >= blows_min and p99(latencies) <= limit:
                 return
-        self.fail(f"{told}; at least {blows_min} blows and at most {limit:.3f} s are asked for")
+        self.fail(f"{told}; expected at least {blows_min} hits and at most {limit:.3f} s")
 
     def test_json_depth_bombs(self):
         self.withstand("json_bombs", 8)

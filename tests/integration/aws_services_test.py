@@ -47,12 +47,12 @@ class Services(AwsTest):
         wish = self.get(BUCKETS, "data")
         wish["spec"]["versioning"] = True  # triggers a refresh
         self.call("PUT", f"{BUCKETS}/data", wish)
-        wait_for("it is put back", lambda: self.is_safe("data"))
+        wait_for("the drift is repaired", lambda: self.is_safe("data"))
         wait_for("all of it", lambda: "Enabled" in self.s3("GET", "/tutti-data?versioning")[1])
         self.looks_from_time_to_time()
         self.s3("PUT", "/tutti-data/file", b"hello")
         self.call("DELETE", f"{BUCKETS}/data")
-        wait_for("it says why", lambda: "is not empty" in self.ready(BUCKETS, "data")[2])
+        wait_for("the reason is reported", lambda: "is not empty" in self.ready(BUCKETS, "data")[2])
         self.assertEqual(self.s3("GET", "/tutti-data/file"), (200, "hello"))
         wish = self.get(BUCKETS, "data")
         wish["spec"]["deletionPolicy"] = "Retain"
@@ -66,7 +66,7 @@ class Services(AwsTest):
         for name in ("data", "told"):
             self.wait_ready(BUCKETS, name)
             self.assertEqual(self.s3("DELETE", f"/tutti-{name}?encryption")[0], 204)
-        wait_for("one is told", lambda: self.ready(BUCKETS, "told")[1] == "Drifted", 90)
+        wait_for("the drift is reported", lambda: self.ready(BUCKETS, "told")[1] == "Drifted", 90)
         wait_for("the other is safe", lambda: self.is_safe("data"), 90)
         told = {"S3Bucket/told": {"encryption": (None, None)}}
         wait_for("nothing else differs", lambda: self.cluster.drift() == told)
@@ -78,7 +78,7 @@ class Services(AwsTest):
         body = b"<CreateBucketConfiguration>" + place + b"</CreateBucketConfiguration>"
         self.s3("PUT", "/tutti-old", body)
         self.make(BUCKETS, self.bucket("old", tags={"team": "a & b"}))
-        wait_for("it is told", lambda: self.ready(BUCKETS, "old")[1] == "NameConflict")
+        wait_for("the conflict is reported", lambda: self.ready(BUCKETS, "old")[1] == "NameConflict")
         self.assertFalse(self.is_safe("old"))
         wish = self.get(BUCKETS, "old")
         wish["spec"]["adopt"] = True
@@ -114,7 +114,7 @@ class Services(AwsTest):
         wait_for("they are registered", lambda: targets() == ["172.31.0.1", "172.31.0.2"])
         self.elb("DeregisterTargets", TargetGroupArn=arn, Targets_member_1_Id="172.31.0.1",
                  Targets_member_1_Port="80")  # fmt: skip
-        wait_for("it is put back", lambda: targets() == ["172.31.0.1", "172.31.0.2"])
+        wait_for("the drift is repaired", lambda: targets() == ["172.31.0.1", "172.31.0.2"])
         moved = self.get(BACKENDS, "b2")
         moved["spec"]["address"] = "172.31.0.3"
         self.call("PUT", f"{BACKENDS}/b2", moved)

@@ -114,7 +114,7 @@ class Servers(AwsTest):
         self.aws.ec2("RevokeSecurityGroupIngress", GroupId=group, IpPermissions_1_FromPort="443",
                      IpPermissions_1_ToPort="443", IpPermissions_1_IpProtocol="tcp",
                      IpPermissions_1_IpRanges_1_CidrIp="0.0.0.0/0")  # fmt: skip
-        wait_for("it is told", lambda: self.ready(RULES, "web")[1] == "Drifted", 60)
+        wait_for("the drift is reported", lambda: self.ready(RULES, "web")[1] == "Drifted", 60)
         differences = self.cluster.drift()
         self.assertEqual(differences["FirewallRule/web"], {"ports on web": ("in part", "[80,443]")})
         self.assertNotIn("Server/web", differences)
@@ -136,7 +136,7 @@ class Servers(AwsTest):
                      IpPermissions_1_ToPort="443", IpPermissions_1_IpProtocol="tcp",
                      IpPermissions_1_IpRanges_1_CidrIp="0.0.0.0/0")  # fmt: skip
         self.assertEqual(self.allowed(uid), set())
-        wait_for("it is told", lambda: self.ready(SERVERS, "told")[:2] == ("False", "Drifted"), 60)
+        wait_for("the drift is reported", lambda: self.ready(SERVERS, "told")[:2] == ("False", "Drifted"), 60)
         wait_for("the rule is back", lambda: self.allowed(uid) == {("443", "0.0.0.0/0")}, 60)
         gone = {"Server/told": {"machine": (f"the instance {machine} is gone", "runs")}}
         wait_for("all else is as wanted", lambda: self.cluster.drift() == gone)
@@ -180,7 +180,7 @@ class Servers(AwsTest):
         )
         for name, fields, words in wrong:
             self.make(SERVERS, self.server(name, **fields))
-            wait_for(f"{name} is told", lambda n=name, w=words: w in self.ready(SERVERS, n)[2])
+            wait_for(f"{name} reports the error", lambda n=name, w=words: w in self.ready(SERVERS, n)[2])
             self.assertEqual(self.ready(SERVERS, name)[:2], ("False", "CreateFailed"))
             self.remove(SERVERS, name)
         both = self.server("both")

@@ -262,7 +262,7 @@ class LoadBalancers(unittest.TestCase):
             status = self.cluster.call("GET", f"{GROUP}/loadbalancers/silent")["status"]
             return status["conditions"][0]["message"]
 
-        wait_for("it is told", lambda: told() == "the load balancer does not answer")
+        wait_for("the error is reported", lambda: told() == "the load balancer does not answer")
         self.leave("no-balancer", "no-answer", "hangs")
 
 

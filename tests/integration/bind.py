@@ -200,7 +200,7 @@ class RecordTest(unittest.TestCase):
         return next((c["reason"] for c in status.get("conditions", [])), "")
 
     def says(self, name, reason):
-        wait_for(f"{name} says {reason}", lambda: self.reason(name) == reason, 60)
+        wait_for(f"{name} reports {reason}", lambda: self.reason(name) == reason, 60)
 
     def has(self, name, *values):
         wait_for(f"{name} is {values}",

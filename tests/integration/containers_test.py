@@ -338,7 +338,7 @@ class ContainersTest(unittest.TestCase):
         self.node_of(before[name]).kill_container(id_of(before[name]))
         began = time.monotonic()
         after = self.wait_pod(name, "one restart", lambda p: restarts(p) == 1 and is_ready(p))
-        print(f"restarted and told after {time.monotonic() - began:.2f} s", flush=True)
+        print(f"restart reported after {time.monotonic() - began:.2f} s", flush=True)
         ended = status_of(after)["lastState"]["terminated"]
         self.assertEqual(ended["exitCode"], 137)
         self.assertEqual(ended["containerID"], f"containerd://{id_of(before[name])}")
@@ -526,7 +526,7 @@ class ContainersTest(unittest.TestCase):
             answer = client.call("PATCH", f"{at}/status", wrong,
                                  {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.assertEqual(answer.code, 200, answer.text)
-        wait_for("the node says where its agent is",
+        wait_for("the node reports its agent's port",
                  lambda: self.get(at)["status"]["daemonEndpoints"] == told)  # fmt: skip
 
     def test_12_a_killed_containerd_keeps_containers(self):
@@ -645,7 +645,7 @@ class ContainersTest(unittest.TestCase):
         self.apply(*(pod(handler, container("exec sleep 1000"), runtimeClassName=f"by-{handler}")
                      for handler in ("runc", "absent")))  # fmt: skip
         self.wait_running("runc")
-        wait_for("its Event tells why", lambda: "FailedCreatePodSandBox" in
+        wait_for("an Event reports the reason", lambda: "FailedCreatePodSandBox" in
                  self.reasons("Pod", "absent"))  # fmt: skip
         self.assertIn('no runtime for "absent" is configured',
                       self.ctl.ok("describe", "pod/absent"))
@@ -711,7 +711,7 @@ class ContainersTest(unittest.TestCase):
         self.assertEqual(self.ended("paired")["exitCode"], 0)
         paired = self.pod("paired")
         self.assertEqual(paired["status"]["phase"], "Succeeded")
-        wait_for("the sidecar is told to end",
+        wait_for("the sidecar receives SIGTERM",
                  lambda: os.path.exists(f"{self.volume(paired, 'shared')}/late"))
         self.delete(f"{PODS}/paired")
 
@@ -735,7 +735,7 @@ class ContainersTest(unittest.TestCase):
         # These nodes have no CNI configuration, so only hostNetwork pods can start.
         alone = pod("alone", container("exec sleep 1000"), grace_s=30, hostNetwork=False)
         self.apply(alone)
-        wait_for("its Event tells why", lambda: "FailedCreatePodSandBox" in
+        wait_for("an Event reports the reason", lambda: "FailedCreatePodSandBox" in
                  self.reasons("Pod", "alone"))  # fmt: skip
         self.assertIn("network is not ready", self.ctl.ok("describe", "pod/alone"))
         self.assertEqual(self.pod("alone")["status"]["phase"], "Pending")

@@ -168,10 +168,10 @@ def check_rollout(ctl, kubectl):
     assert "next: tuttictl describe deployment.apps/web" in status, status
     done = kubectl("rollout", "undo", "deploy/web", "-n", "shop")
     assert done.returncode == 0, done.stderr
-    wait_for("the old revision anew", lambda: revisions() == ["2", "3"])
+    wait_for("the rollback creates revision 3", lambda: revisions() == ["2", "3"])
     assert ctl.ok(*image) == "busybox"
     ctl.ok("-n", "shop", "rollout", "undo", "deploy/web")
-    wait_for("the other one anew", lambda: revisions() == ["3", "4"])
+    wait_for("the rollback creates revision 4", lambda: revisions() == ["3", "4"])
     assert ctl.ok(*image) == "busybox:2"
     ours = ctl.ok("-n", "shop", "rollout", "history", "deploy/web").splitlines()
     assert [line.split()[0] for line in ours[2:]] == ["3", "4"], ours

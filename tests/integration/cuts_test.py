@@ -263,7 +263,7 @@ class Cuts(unittest.TestCase):
                 revision = site.before["revision"]
                 self.check_history(site.cluster, DEPLOYMENTS, revision, f"end-{turn}")
                 told = self.check_history(site.cluster, MAPS, revision, None)
-                self.assertIn(f'"{turn}, later"', told["conf", "/data/mark"], "it was looked at")
+                self.assertIn(f'"{turn}, later"', told["conf", "/data/mark"], "the history was checked")
                 told = f"/apis/site.tutti.dev/v1/namespaces/site-{site.name}/deliveries"
                 self.check_history(self.home, told, self.healed, f"default.deployments.end-{turn}")
 

@@ -50,7 +50,7 @@ class RecordSets(RecordTest):
         self.bind.update(f"update delete www.{ZONE} A\nupdate add www.{ZONE} 60 A 10.6.6.6")
         self.has("www", "10.0.0.1", "10.0.0.2")
         self.says("told", "Drifted")
-        wait_for("it is told", lambda: self.cluster.drift() == {
+        wait_for("the drift is reported", lambda: self.cluster.drift() == {
             "DNSRecordSet/told": {"values": ('["10.6.6.6"]', '["10.0.0.3"]')}})  # fmt: skip
         self.kubectl("apply", "-f", "-", stdin=objects.replace(", 10.0.0.2]", "]"))
         self.has("www", "10.0.0.1")

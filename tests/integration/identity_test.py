@@ -236,7 +236,7 @@ class Agents(SecurityTest):
         shorten(self.cluster, "agent", "n6", usage, begins=-20, life=-1)
         agent.start()
         self.addCleanup(lambda: agent.process.poll() is not None or agent.stop())
-        wait_for("it says so", lambda: "tuttictl pki token agent --name n6" in agent.log(), 30)
+        wait_for("it logs the remedy", lambda: "tuttictl pki token agent --name n6" in agent.log(), 30)
         self.assertIn("this node's certificate ended at", agent.log())
         self.assertNotIn("tried again", agent.log())
         agent.stop()

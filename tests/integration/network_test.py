@@ -244,7 +244,7 @@ class NetworkTest(unittest.TestCase):
         found = wait_for("all addresses are taken", addresses, 40, 0.1)
         self.assertEqual(len(set(found)), SMALL_ROOM + 1)
         left = names[found.index(None)]
-        wait_for("an Event tells why", lambda: "all addresses of the node's range" in self.ctl.ok(
+        wait_for("an Event reports it", lambda: "all addresses of the node's range" in self.ctl.ok(
             "events", f"pod/{left}"), 20, 0.2)  # fmt: skip
         self.delete(names[found.index(None) - 1])
         self.wait_ready(left)
@@ -294,7 +294,7 @@ class NetworkTest(unittest.TestCase):
         wait_for("only one answers",
                  lambda: self.pages("client", f"{address}:8000") == {"front-1"}, 30, 0.2)
         self.delete("front-1")
-        wait_for("nobody answers, at once", lambda: self.refused("client", f"{address}:8000"))
+        wait_for("connections are refused", lambda: self.refused("client", f"{address}:8000"))
 
     def refused(self, name, address):
         script = f"timeout 5 wget -O /dev/null http://{address}/ 2>&1 | grep -c refused || true"
@@ -415,7 +415,7 @@ class NetworkTest(unittest.TestCase):
             return changes.read()
 
         probe = "nft add table ip probe; nft delete table ip probe"
-        wait_for("changes of rules are told", lambda: lan.sh(probe, node.enter) or read(), 10, 0.05)
+        wait_for("rule changes are seen", lambda: lan.sh(probe, node.enter) or read(), 10, 0.05)
         return read
 
     def test_17_a_pod_is_closed_from_its_first_moment(self):
@@ -429,7 +429,7 @@ class NetworkTest(unittest.TestCase):
         changes = self.watch_rules(self.nodes["n1"])
         self.apply(pod("jail", "n1"))
         chain = f" leaving-{self.wait_ready('jail')['status']['podIP']} "
-        wait_for("it reaches whom it may", lambda: self.reaches("jail", friend), 10, 0.1)
+        wait_for("allowed egress works", lambda: self.reaches("jail", friend), 10, 0.1)
         self.assertFalse(self.reaches("jail", lan.OUTSIDE))
         rules = [line for line in changes().splitlines() if "add rule" in line and chain in line]
         # before the policies that select it are known
@@ -478,7 +478,7 @@ class NetworkTest(unittest.TestCase):
         wait_for("it serves", lambda: self.asked(node.enter, address) == "last", 20, 0.1)
         self.delete("last")
         with open(f"{out}/answer", encoding="utf-8") as handle:
-            self.assertIn("refused", handle.read(), "it was told to end while it was led to")
+            self.assertIn("refused", handle.read(), "it got SIGTERM while traffic was routed to it")
 
     # ---- two nodes ----
 

@@ -51,7 +51,7 @@ class OpenStackProvider(ProvidersTest):
 
     def test_a_wrong_configuration_is_told(self):
         self.provide("openstack", [], "nowhere", configuration={"user_name": "tutti"})
-        wait_for("it says what is missing", lambda: "auth_url" in str(self.cluster.call(
+        wait_for("the missing field is reported", lambda: "auth_url" in str(self.cluster.call(
             "GET", "/apis/infra.tutti.dev/v1/providers/nowhere").get("status")))  # fmt: skip
 
     def test_what_the_provider_does_not_accept_is_told_in_the_plan(self):

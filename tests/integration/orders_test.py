@@ -106,7 +106,7 @@ def start(workers, number):
 
 
 def find_leader(cluster):
-    leader = wait_for("somebody leads", lambda: next(
+    leader = wait_for("a leader", lambda: next(
         (status["leader"] for server in cluster.servers.values()
          if server.alive() and (status := server.status()).get("leader")), None))  # fmt: skip
     return cluster.servers[leader]

@@ -197,7 +197,7 @@ class Strangers(PeersTest):
             peer.say(REQUEST_VOTE, (1, FAR), (2, FAR), (3, FAR), (4, 1))
             peer.say(READ_INDEX, (1, 1), beside=HEARD_MORE)
             peer.forward(term, "last")
-            wait_for("what it said last", lambda: self.exists("last"))
+            wait_for("its last transaction", lambda: self.exists("last"))
         self.assertEqual(leader.status()["term"], term)
 
     def test_a_removed_member_has_no_say_and_no_certificate(self):

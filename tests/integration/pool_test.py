@@ -425,7 +425,7 @@ class Pools(unittest.TestCase):
         update = self.way.stop("arrived", "update")
         self.addCleanup(update.go_on)
         join()
-        reach("the name server is told", update.is_there.is_set)
+        reach("the DNS update arrives", update.is_there.is_set)
         again = self.way.stop("arrived", "update")  # the next leader's update
         self.addCleanup(again.go_on)
         self.kill_leader_at(replacement, next(steps))

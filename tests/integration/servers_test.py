@@ -215,8 +215,8 @@ class Leaders(ServerTest):
             timer.join()
             leader.start(wait=True)
             self.assertFalse(self.machine(uid))
-        wait_for("the lost one is made anew", lambda: self.machine(lost_uid), 60)
-        wait_for("the other is told", lambda: self.ready(left)[:2] == ("False", "Drifted"), 60)
+        wait_for("the lost one is recreated", lambda: self.machine(lost_uid), 60)
+        wait_for("drift is reported", lambda: self.ready(left)[:2] == ("False", "Drifted"), 60)
         gone = {"Server/left": {"machine": ("its file is gone", "runs")}}
         wait_for("nothing else differs", lambda: self.cluster.drift() == gone)
         self.assertFalse(self.machine(left_uid))
@@ -228,7 +228,7 @@ class Providers(ServerTest):
     def test_a_failure_is_told_in_the_programs_words_and_tried_again(self):
         wish = server("ill", settings={"broken": "yes"})
         uid = self.make(wish)
-        wait_for("it says why",
+        wait_for("the error",
                  lambda: self.ready(wish) == ("False", "CreateFailed", "no such image"))
         with open(f"{self.dir}/machines/{uid}.mended", "w", encoding="utf-8"):
             pass
@@ -259,7 +259,7 @@ class Providers(ServerTest):
         other = server("beside")
         self.make(other)
         wait_for("others are made meanwhile", lambda: self.ready(other)[0] == "True", 10)
-        wait_for("it is told", lambda: self.ready(hung)[1] == "CreateFailed", 20)
+        wait_for("the timeout is reported", lambda: self.ready(hung)[1] == "CreateFailed", 20)
         told = self.ready(hung)[2]
         self.assertIn("gave no answer in time", told)
         self.assertIn("spec.timeoutSeconds", told)
@@ -365,7 +365,7 @@ class Software(ServerTest):
         host = server("host")
         self.make(host)
         self.is_installed("a/1/k", "b/1/k")
-        wait_for("it is told", lambda: self.reason("a") == self.reason("b") == "Installed")
+        wait_for("both finish", lambda: self.reason("a") == self.reason("b") == "Installed")
         leader = self.cluster.leader()
         changed = self.call("GET", f"{SOFTWARE}/a")
         changed["spec"]["variables"]["version"] = "2"
@@ -374,14 +374,14 @@ class Software(ServerTest):
         self.is_installed("a/1/k", "b/1/k", "a/2/k")
         leader.start(wait=True)
         self.call("POST", SOFTWARE, self.software("d", "fails"), (201,))
-        wait_for("it is told", lambda: self.reason("d") == "InstallFailed")
+        wait_for("the failure is reported", lambda: self.reason("d") == "InstallFailed")
         output = self.call("GET", f"{SOFTWARE}/d")["status"]["output"]
         self.assertEqual(output, "TASK [pay]\nfatal: no money\n")
         self.call("DELETE", f"{SOFTWARE}/d")
         once = self.software("e", "hangs once")
         once["spec"]["timeoutSeconds"] = 1
         self.call("POST", SOFTWARE, once, (201,))
-        wait_for("it is told", lambda: self.reason("e") == "InstallFailed")
+        wait_for("the timeout is reported", lambda: self.reason("e") == "InstallFailed")
         self.is_installed("a/1/k", "b/1/k", "a/2/k", "e/hangs once/k")
         self.call("DELETE", f"{SOFTWARE}/e")
         self.call("POST", SOFTWARE, self.software("c", "hangs"), (201,))
@@ -408,7 +408,7 @@ class RealMachines(ServerTest):
                 "spec": {"servers": {}, "ports": [22], "from": ["10.177.0.0/16"]}}  # fmt: skip
         rules = PATH.replace("servers", "firewallrules")
         self.call("POST", rules, rule, (201,))
-        wait_for("it is in force", lambda: self.reason("login", rules) == "Enforced", 10)
+        wait_for("it is enforced", lambda: self.reason("login", rules) == "Enforced", 10)
         self.assertTrue(may_come())
         rule = self.call("GET", f"{rules}/login")
         rule["spec"]["from"] = ["192.0.2.7"]
@@ -432,13 +432,13 @@ class RealMachines(ServerTest):
             spec = {"servers": {}, "ports": [22 if name == "login" else 80], "driftPolicy": policy}
             self.call("POST", rules, {**rule, "metadata": {"name": name}, "spec": spec}, (201,))
         for name in policies:
-            wait_for("it is in force", lambda name=name: self.reason(name, rules) == "Enforced", 10)
+            wait_for("enforced", lambda name=name: self.reason(name, rules) == "Enforced", 10)
         number = int(self.call("GET", f"{PATH}/web")["status"]["address"].split(".")[-1])
         subprocess.run(["ip", "netns", "exec", f"tutti-{number}", "nft", "flush", "chain", "inet",
                         "tutti", "input"], check=True)  # fmt: skip
         self.assertFalse(may_come())
         wait_for("we may come again", may_come, 45)
-        wait_for("it is told", lambda: self.reason("web", rules) == "Drifted", 10)
+        wait_for("the drift is reported", lambda: self.reason("web", rules) == "Drifted", 10)
         wait_for("it is back", lambda: self.reason("login", rules) == "Enforced", 10)
         gone = {"FirewallRule/web": {"ports on web": (None, "[80]")}}
         self.assertEqual(self.cluster.drift(), gone)

@@ -56,22 +56,22 @@ ACCESSORS = {
 SAME_AS = {"PodSpec.initContainers", "PodSpec.ephemeralContainers"}
 # Data that is stored for external clients and users to read. Whole kinds come first.
 FOR_OTHERS = {
-    "Event": "what happened, told to people",
+    "Event": "informational, for users",
     "APIService": "a part of the API that another server has; programs look for it",
     "CertificateSigningRequest": "signers, programs of users', read what is asked for",
-    "HorizontalPodAutoscaler": "a row of advice says that nothing is scaled",
+    "HorizontalPodAutoscaler": "a warning reports that nothing is scaled",
     "CustomResourceDefinition": "model/crd/crd.c and schema_*.c read all of it that counts",
     "Ingress": "an ingress controller, a program of its own, follows it",
     "IngressClass": "likewise",
     "PodTemplate": "for programs that make pods",
     "ControllerRevision": "its owner reads back what it wrote",
-    "Endpoints": "what EndpointSlices say, for older programs",
-    "EndpointSlice.endpoints.deprecatedTopology": "the older way to say the next two",
+    "Endpoints": "a copy of the EndpointSlices for older clients",
+    "EndpointSlice.endpoints.deprecatedTopology": "deprecated form of nodeName and zone",
     "EndpointSlice.endpoints.hints": "for programs that lead traffic by zones",
     "EndpointSlice.endpoints.conditions.serving": "for programs that use those that end",
     "EndpointSlice.endpoints.conditions.terminating": "likewise",
-    "EndpointSlice.endpoints.nodeName": "told to people",
-    "EndpointSlice.endpoints.targetRef": "told to people",
+    "EndpointSlice.endpoints.nodeName": "informational, for users",
+    "EndpointSlice.endpoints.targetRef": "informational, for users",
     "EndpointSlice.endpoints.zone": "for programs that lead traffic by zones",
     "Lease": "an agreement among those who write it",
     "SelfSubjectAccessReview": "a question, not stored",
@@ -79,8 +79,8 @@ FOR_OTHERS = {
     "Task": "work for programs and people, who read what is to be done",
     "SubjectAccessReview": "a question, not stored",
     "LocalSubjectAccessReview": "a question, not stored",
-    "Node.spec.externalID": "set by nobody since 2018",
-    "Node.spec.providerID": "for programs of the cloud that the node stands in",
+    "Node.spec.externalID": "unused since 2018",
+    "Node.spec.providerID": "for the cloud provider's controllers",
 }
 # Fields that are satisfied without any code acting on them.
 HOLDS_ANYWAY = {
@@ -101,7 +101,7 @@ HOLDS_ANYWAY = {
     "PersistentVolume.spec.nodeAffinity": "a rule allows the one form that is understood",
     "StorageClass.volumeBindingMode": "only Immediate asks for more",
     "PersistentVolume.spec.claimRef.fieldPath": "a claim is meant as a whole",
-    "PersistentVolume.spec.claimRef.resourceVersion": "its uid tells which claim is meant",
+    "PersistentVolume.spec.claimRef.resourceVersion": "the uid identifies the claim",
     "CronJob.spec.jobTemplate.spec": "becomes that of a Job",
     "RuntimeClass.scheduling.tolerations": "they become those of the pod",
     "Node.spec.taints.value": "compared as part of the taint",
@@ -126,11 +126,11 @@ HOLDS_ANYWAY = {
 READ_IN_VAIN = {
     "PodSpec.securityContext.seLinuxOptions.level": "held to where the node has SELinux",
     "PodSpec.containers.securityContext.seLinuxOptions.level": "likewise",
-    "PodSpec.affinity": "read to tell which ResourceQuotas are about a pod",
+    "PodSpec.affinity": "read only to match ResourceQuota scopes",
     "PodSpec.priorityClassName": "likewise",
     "PodSpec.resources": "those of containers are read",
     "PodSpec.containers.lifecycle.postStart.tcpSocket": "that of probes is read",
-    "PodSpec.containers.resources.limits.ephemeral-storage": "told to programs, not kept",
+    "PodSpec.containers.resources.limits.ephemeral-storage": "exposed to containers, not enforced",
     "PodSpec.sizeLimit": "kept in memory only",
 }
 # The user guide, and the heading after which it lists the fields that produce a warning.
@@ -217,7 +217,7 @@ class Effects:
             values = [value for value in field.get("enum", []) if value != said
                       and not any(value in words for words in readers)]  # fmt: skip
             if len(values) > 1:
-                self.missing.append(f"{here}: nothing tells {', '.join(values)} apart")
+                self.missing.append(f"{here}: no code distinguishes {', '.join(values)}")
             below = re.sub(r"^(\[\]|map\[)+|\]$", "", field["type"]).rpartition(".")[2]
             if below in self.types and below != "PodSpec" and "meta." not in field["type"]:
                 self.look(who, below, name, here)

@@ -126,7 +126,7 @@ def main():
                 failed += 1
                 print(text.rstrip(), flush=True)
     forget_old(cache_dir)
-    print(f"tidy: {len(paths)} files, {len(work)} looked at, {failed} with findings")
+    print(f"tidy: {len(paths)} files, {len(work)} checked, {failed} with findings")
     return 1 if failed else 0
 
 

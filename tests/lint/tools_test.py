@@ -38,7 +38,7 @@ BAD_PLAY = """---
 - name: Do something
   hosts: all
   tasks:
-    - name: Say yes
+    - name: Print yes
       ansible.builtin.command: echo yes
 """
 

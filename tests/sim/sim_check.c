@@ -85,8 +85,7 @@ static void check_entry(struct sim_server *server, const struct tt_wal_entry *en
         map->count++;
     } else if (slot->hash != hash) {
         sim_fail(sim, SIM_LOG_MATCHING,
-                 "log matching: %s holds another entry at index %" PRIu64 ", term %" PRIu64
-                 " than somebody else",
+                 "log matching: the entry of %s at index %" PRIu64 ", term %" PRIu64 " differs from another server's",
                  server->name, entry->index, entry->term);
     }
 }
@@ -109,7 +108,7 @@ static void check_state(struct sim_server *server, const char *when)
 {
     uint64_t state = tt_store_hash(server->core.store);
     if (server->state != 0 && server->state != state) {
-        sim_fail(server->sim, SIM_SAME_STATE, "%s holds another state %s, behind command %zu",
+        sim_fail(server->sim, SIM_SAME_STATE, "%s has a different state %s, after command %zu",
                  server->name, when, server->applied_position);
     }
     server->state = state;
@@ -186,14 +185,14 @@ static void check_change(struct sim_server *server, const struct tt_change *chan
     struct sim *sim = server->sim;
     uint64_t hash = change_hash(change);
     if (change->revision != server->watched + 1) {
-        sim_fail(sim, SIM_WATCH, "watch: %s goes from revision %" PRIu64 " to %" PRIu64,
+        sim_fail(sim, SIM_WATCH, "watch: %s jumps from revision %" PRIu64 " to %" PRIu64,
                  server->name, server->watched, change->revision);
         return;
     }
     server->watched = change->revision;
     if (change->revision <= sim->change_count) {
         if (sim->changes[change->revision - 1].hash != hash) {
-            sim_fail(sim, SIM_WATCH, "watch: %s shows another change at revision %" PRIu64,
+            sim_fail(sim, SIM_WATCH, "watch: %s has a different change at revision %" PRIu64,
                      server->name, change->revision);
         }
         return;
@@ -294,7 +293,7 @@ static void check_commit(struct sim_server *server)
     }
     if (2 * have <= tt_membership_voter_count(&node->membership)) {
         sim_fail(server->sim, SIM_COMMIT_STORED,
-                 "%s commits index %" PRIu64 ", term %" PRIu64 ", which %zu of %zu voters hold",
+                 "%s commits index %" PRIu64 ", term %" PRIu64 ", stored on only %zu of %zu voters",
                  server->name, commit, term, have, tt_membership_voter_count(&node->membership));
     }
 }
@@ -311,13 +310,13 @@ static void check_core(struct sim_server *server)
     bool idle = !server->log_busy && !server->log_first;
     if (idle && stored < server->durable.last_index) {
         sim_fail(server->sim, SIM_STORED_KNOWN,
-                 "%s takes index %" PRIu64 " for the last that is durable, and it is %" PRIu64,
+                 "%s considers %" PRIu64 " the last durable index, expected %" PRIu64,
                  server->name, stored, server->durable.last_index);
     }
     if (stored > server->durable.snapshot_index &&
         (stored > server->memory_log.last_index ||
          !sim_disk_has_shadow(&server->durable, stored, server->memory_log.terms[stored]))) {
-        sim_fail(server->sim, SIM_STORED, "%s takes index %" PRIu64 " for durable, and it is not",
+        sim_fail(server->sim, SIM_STORED, "%s wrongly considers index %" PRIu64 " durable",
                  server->name, stored);
     }
     /* After a restart, the core correctly treats all but the last configuration as committed. */
@@ -428,7 +427,7 @@ void sim_check_frame(struct sim_server *from, uint64_t to_id, const struct tt_by
     note_agreement(from, to_id, field, values);
     if (speaks_early(&from->durable, field, values, to_id)) {
         sim_fail(from->sim, SIM_SPEAKS_LATE,
-                 "%s speaks for term %" PRIu64 " before it is durable (%" PRIu64 ")", from->name,
+                 "%s sends term %" PRIu64 " before it is durable (durable term %" PRIu64 ")", from->name,
                  values[1], from->durable.term);
     }
 }

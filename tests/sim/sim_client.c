@@ -199,11 +199,11 @@ static void check_written(struct sim *sim, const struct sim_op *op)
     }
     if (propose->revision_first == 0 || propose->revision_last > sim->change_count) {
         sim_fail(sim, SIM_CONFIRMED,
-                 "a write was confirmed at revision %" PRIu64 " that nobody has",
+                 "a write was acknowledged at revision %" PRIu64 ", which no server has",
                  propose->revision_last);
     } else if (propose->revision_first <= op->floor_revision && op->tries == 1) {
         sim_fail(sim, SIM_REAL_TIME,
-                 "a write got revision %" PRIu64 ", but %" PRIu64 " was confirmed before it began",
+                 "a write got revision %" PRIu64 ", but %" PRIu64 " was acknowledged before it began",
                  propose->revision_first, op->floor_revision);
     }
     if (!op->deletes) {
@@ -287,8 +287,7 @@ static void read_done(struct tt_read_op *read)
     }
     if (revision < op->floor_revision) {
         sim_fail(sim, SIM_FRESH,
-                 "%s gave a stale read: revision %" PRIu64 ", but %" PRIu64
-                 " was confirmed before it began",
+                 "%s served a stale read: revision %" PRIu64 ", but %" PRIu64 " was acknowledged before it began",
                  server->name, revision, op->floor_revision);
     }
     complete(sim, revision);
@@ -304,7 +303,7 @@ static void check_answered(struct sim *sim, struct sim_event *event)
         const struct sim_op *op = &sim->clients->ops[i];
         if (op->use != USE_FREE && op->server >= 0 &&
             sim->now_us - op->given_us > ANSWER_MS_MAX * SIM_MS) {
-            sim_fail(sim, SIM_ANSWERED, "%s does not answer a %s for %" PRIu64 " s",
+            sim_fail(sim, SIM_ANSWERED, "%s has not responded to a %s for %" PRIu64 " s",
                      sim->servers[op->server].name, op->use == USE_READ ? "read" : "write",
                      (sim->now_us - op->given_us) / 1000000);
         }

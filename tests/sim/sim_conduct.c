@@ -105,7 +105,7 @@ void sim_conduct_hard_state(struct sim_server *server, const struct tt_wal_req *
         size_t followers = leader != server ? follower_count(sim, leader) : 0;
         if (followers > 0 && raft_current_term(&leader->node->raft) < req->term) {
             sim_fail(sim, SIM_UNDISTURBED,
-                     "%s begins term %" PRIu64 " without asking, while %zu voters follow %s",
+                     "%s starts term %" PRIu64 " without a pre-vote while %zu voters follow %s",
                      server->name, req->term, followers, leader->name);
         }
     }
@@ -129,8 +129,7 @@ void sim_conduct_snapshot(struct sim_server *server, const struct tt_node_snapsh
     uint64_t newest = newest_change(server);
     if (newest > meta->config_index || meta->config_index > meta->index) {
         sim_fail(server->sim, SIM_SNAPSHOT_SETTLED,
-                 "%s takes a snapshot at %" PRIu64 " with configuration %" PRIu64
-                 ", the log's newest is %" PRIu64,
+                 "%s takes a snapshot at %" PRIu64 " with configuration %" PRIu64 ", but the log's newest is %" PRIu64,
                  server->name, meta->index, meta->config_index, newest);
     }
 }
@@ -145,7 +144,7 @@ void sim_conduct_turn(struct sim_server *server)
         if (peer->stream.state == STREAM_OFFERED &&
             (peer->stream.begun > 0 || peer->stream.offset > 0)) {
             sim_fail(server->sim, SIM_ONE_STREAM,
-                     "%s offers snapshot %" PRIu64 " to %" PRIu64 " while pieces travel",
+                     "%s offers snapshot %" PRIu64 " to %" PRIu64 " while chunks are in transit",
                      server->name, peer->stream.snapshot->index, peer->id);
         }
     }

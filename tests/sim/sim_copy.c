@@ -41,14 +41,14 @@ static void take_copy(struct sim_server *server)
     server->copy.disk = tt_disk_memory_clone(server->memory);
     server->copy.mark =
         (struct tt_mark){server->id, 2 * log->term + (log->vote != 0), log->last_index};
-    sim_trace(server->sim, "%s: its disk is copied, with %llu entries", server->name,
+    sim_trace(server->sim, "%s: disk copied with %llu entries", server->name,
               (unsigned long long)log->last_index);
 }
 
 static void put_back(struct sim *sim, struct sim_server *server)
 {
     sim->faults[SIM_OLD_DISK]++;
-    sim_trace(sim, "%s: the older copy of its disk is put back", server->name);
+    sim_trace(sim, "%s: disk reverted to the older copy", server->name);
     server->copy.confirmed = server->durable.last_index;
     sim_server_crash(server, sim_between(sim, 10, 3000));
     tt_disk_memory_free(server->memory);

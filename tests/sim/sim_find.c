@@ -66,7 +66,7 @@ int sim_find_bugs(const struct sim_options *base, const char *only, size_t jobs)
         found += find(&options, jobs);
         (void)fflush(stdout);
     }
-    printf("%zu of %zu planted bugs found in %.1f s\n", found, tried,
+    printf("%zu of %zu injected bugs found in %.1f s\n", found, tried,
            (double)(tt_clock_ms(tt_clock_real()) - begin_ms) / 1000);
     return found < tried ? 1 : 0;
 }

@@ -14,33 +14,33 @@
 #define SIM_INVARIANTS(X)                                                                          \
     X(ONE_LEADER, "one leader per term")                                                           \
     X(LOG_MATCHING, "log matching")                                                                \
-    X(COMMIT_STORED, "a commit is durable on a majority")                                          \
-    X(STORED, "what the core takes for stored is durable")                                         \
-    X(STORED_KNOWN, "what is durable the core takes for stored")                                   \
+    X(COMMIT_STORED, "a committed entry is durable on a quorum")                                          \
+    X(STORED, "entries that the core considers stored are durable")                                         \
+    X(STORED_KNOWN, "the core considers durable entries stored")                                   \
     X(CONFIGURATION, "the core's configuration is the log's")                                      \
-    X(SAME_ORDER, "everybody applies the same")                                                    \
-    X(SAME_STATE, "the same state behind the same commands")                                       \
-    X(WATCH, "histories without a gap")                                                            \
-    X(SPEAKS_LATE, "nothing leaves before its term and vote are durable")                          \
-    X(KEPT, "what was durable is there after a restart")                                           \
-    X(OPENS, "a member that only lost power opens")                                                \
-    X(SNAPSHOT_STORED, "a snapshot covers what is durable")                                        \
-    X(SNAPSHOT_SETTLED, "no snapshot during a change of the members")                              \
-    X(ONE_STREAM, "one stream of a snapshot per peer")                                             \
-    X(UNDISTURBED, "no term begins against a majority that has a leader")                          \
-    X(CONFIRMED, "a confirmed write is in the history, at its revision")                           \
-    X(REAL_TIME, "a write comes behind what was confirmed before it")                              \
-    X(ONCE, "a write is done once")                                                                \
-    X(REFUSED, "a refused write is not done")                                                      \
+    X(SAME_ORDER, "all servers apply the same commands")                                                    \
+    X(SAME_STATE, "the same commands produce the same state")                                       \
+    X(WATCH, "histories have no gaps")                                                            \
+    X(SPEAKS_LATE, "no message is sent before its term and vote are durable")                          \
+    X(KEPT, "durable state survives a restart")                                           \
+    X(OPENS, "a member restarts after a power loss")                                                \
+    X(SNAPSHOT_STORED, "a snapshot covers only durable entries")                                        \
+    X(SNAPSHOT_SETTLED, "no snapshot starts during a membership change")                              \
+    X(ONE_STREAM, "one snapshot stream per peer")                                             \
+    X(UNDISTURBED, "no term starts while a quorum follows a leader")                          \
+    X(CONFIRMED, "an acknowledged write is in the history at its revision")                           \
+    X(REAL_TIME, "a write follows all previously acknowledged writes")                              \
+    X(ONCE, "a write is applied at most once")                                                                \
+    X(REFUSED, "a rejected write is not applied")                                                      \
     X(FRESH, "a read is not stale")                                                                \
-    X(ANSWERED, "whoever asks is answered")                                                        \
-    X(NO_BUG_TOLD, "no answer speaks of a bug")                                                    \
-    X(STAYS_UP, "a server stops itself only when its disk failed")                                 \
-    X(FORGETFUL, "who forgot what it confirmed ends itself")                                       \
-    X(END_TOLD, "the end of a leadership is told")                                                 \
+    X(ANSWERED, "every request gets a response")                                                        \
+    X(NO_BUG_TOLD, "no response reports an internal error")                                                    \
+    X(STAYS_UP, "a server stops itself only after a disk failure")                                 \
+    X(FORGETFUL, "a member that lost acknowledged state exits")                                       \
+    X(END_TOLD, "loss of leadership is reported")                                                 \
     X(STATUS, "the status names the leader")                                                       \
-    X(PROGRESS, "progress after the healing")                                                      \
-    X(ALIVE, "the process lives")
+    X(PROGRESS, "the cluster makes progress after healing")                                                      \
+    X(ALIVE, "the process does not crash")
 
 enum sim_invariant {
     SIM_NOTHING_BROKEN,
@@ -49,7 +49,7 @@ enum sim_invariant {
 #undef SIM_INVARIANT_ENUM
         SIM_INVARIANT_COUNT
 };
-_Static_assert(SIM_INVARIANT_COUNT <= 64, "sets of them are masks");
+_Static_assert(SIM_INVARIANT_COUNT <= 64, "invariant sets are 64-bit masks");
 
 #define SIM_BY(name) (UINT64_C(1) << SIM_##name)
 

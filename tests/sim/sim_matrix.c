@@ -280,7 +280,7 @@ int sim_matrix(void)
                    (unsigned long long)sums.intact[file][damage],
                    (unsigned long long)sums.nothing[file][damage]);
             if (must_refuse(file, damage) && sums.refused[file][damage] == 0) {
-                printf("VIOLATION this was never noticed\n");
+                printf("VIOLATION this damage was never detected\n");
                 sums.failed++;
             }
         }

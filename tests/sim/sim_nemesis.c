@@ -309,8 +309,7 @@ static void trace_streams(struct sim *sim, const struct tt_node *node)
         const struct node_peer *peer = &node->peers[i];
         if (peer->stream.state != STREAM_IDLE) {
             sim_trace(sim,
-                      "  stream to %" PRIu64 ": state %d, snapshot %" PRIu64 ", offset %" PRIu64
-                      " of %" PRIu64 ", last sign %" PRIu64 " ms ago",
+                      "  stream to %" PRIu64 ": state %d, snapshot %" PRIu64 ", offset %" PRIu64 " of %" PRIu64 ", last active %" PRIu64 " ms ago",
                       peer->id, (int)peer->stream.state, peer->stream.snapshot->index,
                       peer->stream.offset, peer->stream.snapshot->file_size,
                       node->now_ms - peer->stream.active_ms);
@@ -347,7 +346,7 @@ static void trace_servers(struct sim *sim)
             " last %" PRIu64 " stored %" PRIu64 " snapshot %" PRIu64 " members %s, %s",
             server->name, (int)view.state, view.term, view.leader_id, view.commit_index,
             view.applied_index, view.last_index, view.stored_index, view.snapshot_index, roles,
-            sim_client_write_through_ok(sim, server) ? "writes" : "no write went through");
+            sim_client_write_through_ok(sim, server) ? "writes" : "no write succeeded");
         trace_streams(sim, server->node);
     }
 }
@@ -363,7 +362,7 @@ void sim_nemesis_heal(struct sim *sim)
         ok = settled(sim) && !sim_copy_lives(sim);
     }
     if (!ok && sim_copy_lives(sim)) {
-        sim_fail(sim, SIM_FORGETFUL, "a member with an older copy of its disk goes on");
+        sim_fail(sim, SIM_FORGETFUL, "a member with a stale disk is still running");
     }
     if (!ok) {
         trace_servers(sim);
@@ -395,7 +394,7 @@ const char *sim_fault_name(size_t fault)
         [SIM_BURST] = "burst",
         [SIM_LAG] = "long isolation",
         [SIM_DISK_FULL] = "full disk",
-        [SIM_TAKEN_FOR_GONE] = "taken for gone",
+        [SIM_TAKEN_FOR_GONE] = "falsely reported down",
         [SIM_ROT] = "rotten disk",
         [SIM_OLD_DISK] = "older disk",
         [SIM_FRAME_DROPPED] = "frame dropped",

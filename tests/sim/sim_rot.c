@@ -71,7 +71,7 @@ static bool damage(struct sim *sim, struct sim_server *server)
             count == 1 ? UINT64_C(1) << tt_rng_below(&sim->rng, 8) : tt_rng_below(&sim->rng, 256);
         tt_disk_memory_rot(server->memory, path, i, (uint8_t)bits);
     }
-    sim_trace(sim, "%s: %zu bytes of %s rot at %zu", server->name, count, path, at);
+    sim_trace(sim, "%s: corrupted %zu bytes of %s at offset %zu", server->name, count, path, at);
     return true;
 }
 

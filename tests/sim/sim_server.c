@@ -66,7 +66,7 @@ static int fsm_apply(void *ctx, uint64_t index, uint32_t position, struct tt_str
     sim_check_installed(server);
     sim_check_apply(server, index, position, command);
     if (server->sim->failed) {
-        return TT_FAIL(err, TT_ECORRUPT, "the run is over"); /* applying it could crash the store */
+        return TT_FAIL(err, TT_ECORRUPT, "the simulation has already failed"); /* applying it could crash the store */
     }
     int r = server->fsm.apply(server->fsm.ctx, index, position, command, ret, err);
     if (r == 0) {
@@ -102,7 +102,7 @@ static void snapshot_take(void *ctx, const struct tt_node_snapshot *meta)
     struct sim_server *server = ctx;
     if (meta->index > server->durable.last_index) {
         sim_fail(server->sim, SIM_SNAPSHOT_STORED,
-                 "%s takes a snapshot at %" PRIu64 ", its log is durable up to %" PRIu64,
+                 "%s takes a snapshot at %" PRIu64 ", but its log is durable only up to %" PRIu64,
                  server->name, meta->index, server->durable.last_index);
     }
     sim_conduct_snapshot(server, meta);
@@ -136,8 +136,7 @@ static void gained(struct tt_leadership_listener *listener, uint64_t term)
     sim_trace(server->sim, "%s leading %" PRIu64, server->name, term);
     if (server->told_term != 0) {
         sim_fail(server->sim, SIM_END_TOLD,
-                 "%s is told to lead in term %" PRIu64 ", and was not told of the end of "
-                 "term %" PRIu64,
+                 "%s reports leadership in term %" PRIu64 " without reporting the end of term %" PRIu64,
                  server->name, term, server->told_term);
     }
     server->told_term = term;
@@ -146,7 +145,7 @@ static void gained(struct tt_leadership_listener *listener, uint64_t term)
 static void lost(struct tt_leadership_listener *listener)
 {
     struct sim_server *server = TT_CONTAINER_OF(listener, struct sim_server, leadership);
-    sim_trace(server->sim, "%s does not lead any more", server->name);
+    sim_trace(server->sim, "%s lost leadership", server->name);
     server->told_term = 0;
 }
 
@@ -317,7 +316,7 @@ void sim_server_stop(struct sim_server *server, uint64_t restart_after_ms)
     replica_core_stop(&server->core);
     if (server->told_term != 0) {
         sim_fail(server->sim, SIM_END_TOLD,
-                 "%s stops, and was not told of the end of term %" PRIu64, server->name,
+                 "%s stops without reporting the end of term %" PRIu64, server->name,
                  server->told_term);
     }
     (void)tt_mailbox_drain(server->api_box);
@@ -336,8 +335,7 @@ static void check_status(struct sim_server *server)
     tt_node_view(server->node, &view);
     if (status.leader_id != view.leader_id || status.term != view.term) {
         sim_fail(server->sim, SIM_STATUS,
-                 "the status of %s names leader %" PRIu64 " of term %" PRIu64 ", it is %" PRIu64
-                 " of %" PRIu64,
+                 "the status of %s reports leader %" PRIu64 " in term %" PRIu64 ", expected %" PRIu64 " in %" PRIu64,
                  server->name, status.leader_id, status.term, view.leader_id, view.term);
     }
 }

@@ -73,10 +73,8 @@ void sim_print_total(const struct sim_total *total, uint64_t elapsed_ms)
 {
     uint64_t faults = sim_fault_count(total);
     double seconds = (double)elapsed_ms / 1000 + 0.001;
-    printf("%" PRIu64 " seeds in %.1f s (%.1f/s), %" PRIu64 " violations; simulated %.2f days "
-           "(x%.0f), %" PRIu64 " events, %" PRIu64 " writes, %" PRIu64 " unknown, %" PRIu64
-           " reads, %" PRIu64 " snapshots installed, %" PRIu64 " damaged members refused, %" PRIu64
-           " intact, %" PRIu64 " faults:\n ",
+    printf("%" PRIu64 " seeds in %.1f s (%.1f/s), %" PRIu64 " violations; simulated %.2f days (x%.0f), %" PRIu64 " events, %" PRIu64 " writes, %" PRIu64 " unknown, %" PRIu64 " reads, %" PRIu64 " snapshots installed, %" PRIu64 " damaged members quarantined, %" PRIu64 " intact, %" PRIu64 " faults:\n"
+" ",
            total->seeds, seconds, (double)total->seeds / seconds, total->failed,
            sim_simulated_days(total), (double)total->sum.simulated_ms / 1000 / seconds,
            total->sum.event_count, total->sum.acked_count, total->sum.unknown_count,
@@ -165,7 +163,7 @@ static bool worker_turn(struct worker *worker, const struct sim_options *options
         memset(&report, 0, sizeof report);
         report.failed = true;
         report.broken = SIM_ALIVE;
-        (void)snprintf(report.text, sizeof report.text, "the process died (an assertion)");
+        (void)snprintf(report.text, sizeof report.text, "the process crashed (failed assertion)");
         worker_end(worker);
         if (!worker_start(worker, options)) {
             return false;

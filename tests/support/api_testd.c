@@ -218,7 +218,7 @@ static void agent_request(void *ctx, struct tt_http_exchange *ex)
     }
     if (tt_str_find_str(request->path, TT_STR("/big/")) >= 0) {
         while (buf.len < BIG_LOG_SIZE) {
-            tt_buf_c(&buf, "one of many lines that nobody reads\n");
+            tt_buf_c(&buf, "one of many filler lines in the log\n");
         }
     }
     tt_http_respond_text(ex, known ? 200 : 404, "text/plain", tt_buf_view(&buf));

@@ -57,8 +57,7 @@ static int secret_create(struct tt_admission *admission, struct tt_object *secre
     if (account.len == 0 || !may_act_as(admission, ns, account)) {
         return TT_FAIL(
             err, TT_EFORBIDDEN,
-            "secrets \"%.*s\" is forbidden: an access key needs a serviceAccount, and its "
-            "writer the right to create serviceaccounts/token of it",
+            "secrets \"%.*s\" is forbidden: an access key requires a serviceAccount and permission to create serviceaccounts/token for it",
             TT_STR_ARG(tt_object_name(secret)));
     }
     int r = tt_token_find(&source, "serviceaccounts", ns, account, &object, err);
@@ -80,14 +79,14 @@ int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
     struct tt_str name = id, ns;
     struct tt_access_key key = {.secret = TT_STR("")};
     if (!tt_str_cut(&name, '.', &ns) || ns.len == 0) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED, "an access key's id is NAMESPACE.NAME");
+        return TT_FAIL(err, TT_EUNAUTHORIZED, "an access key ID must have the form NAMESPACE.NAME");
     }
     int r = tt_token_find(source, "secrets", ns, name, &secret, err);
     if (r) {
         return r;
     }
     if (!tt_str_eq_c(tt_json_get_str(secret, "type"), TT_ACCESS_KEY_TYPE)) {
-        return TT_FAIL(err, TT_ENOTFOUND, "there is no such access key");
+        return TT_FAIL(err, TT_ENOTFOUND, "access key not found");
     }
     key.token.ns = ns;
     key.token.account.name = decode(source->arena, tt_json_get_str(secret, "data.serviceAccount"));
@@ -95,7 +94,7 @@ int tt_access_key_read(const struct tt_token_source *source, struct tt_str id,
         decode(source->arena, tt_json_get_str(secret, "data.serviceAccountUid"));
     key.secret = decode(source->arena, tt_json_get_str(secret, "data.secretAccessKey"));
     if (key.token.account.name.len == 0 || key.secret.len == 0) {
-        return TT_FAIL(err, TT_ENOTFOUND, "the access key is not complete");
+        return TT_FAIL(err, TT_ENOTFOUND, "the access key is incomplete");
     }
     *ret_key = key;
     return tt_token_check(source, &key.token, err);

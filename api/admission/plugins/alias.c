@@ -42,11 +42,10 @@ static int settle_name(struct tt_admission *admission, const struct tt_object *a
     struct tt_str wanted = tt_workflow_alias_name(admission->arena, machine, title);
     if (!tt_workflow_is_alias(title)) {
         return refuse(alias, err,
-                      "behind the state machine's name and a dot it has letters, digits, '-', '_' "
-                      "and '.', and is no number");
+                      "the part after the state machine's name and a dot may contain only letters, digits, '-', '_' and '.', and must not be a number");
     }
     if (!tt_str_eq(name, wanted)) {
-        return TT_FAIL(err, TT_EINVALID, "the alias %.*s of %.*s is to have the name %.*s",
+        return TT_FAIL(err, TT_EINVALID, "alias %.*s of %.*s must be named %.*s",
                        TT_STR_ARG(title), TT_STR_ARG(machine), TT_STR_ARG(wanted));
     }
     return tt_json_set_str(alias->doc, alias->root, "spec.title", title) ? TT_OK : too_large(err);
@@ -66,7 +65,7 @@ static int check_routes(struct tt_admission *admission, const struct tt_object *
     size_t i, count = yyjson_mut_arr_size(routes);
     int r = count > 0 && count <= ROUTES_MAX
                 ? TT_OK
-                : refuse(alias, err, "spec.routes: one version, or two");
+                : refuse(alias, err, "spec.routes: must have one or two versions");
     yyjson_mut_arr_foreach(routes, i, count, route)
     {
         int64_t version = tt_json_mut_get_i64(route, "version", 0);
@@ -83,7 +82,7 @@ static int check_routes(struct tt_admission *admission, const struct tt_object *
                            (long long)version);
         }
         if (version == before || weight < 0 || weight > WHOLE) {
-            return refuse(alias, err, "spec.routes: two versions, with weights of 0 to 100");
+            return refuse(alias, err, "spec.routes: versions must differ and have weights from 0 to 100");
         }
         sum += weight;
         before = version;
@@ -91,7 +90,7 @@ static int check_routes(struct tt_admission *admission, const struct tt_object *
     }
     return r != TT_OK || sum == WHOLE
                ? r
-               : refuse(alias, err, "spec.routes: the weights together are to be 100");
+               : refuse(alias, err, "spec.routes: the weights must sum to 100");
 }
 
 static int note_change(struct tt_admission *admission, const struct tt_object *alias,

@@ -22,13 +22,13 @@ static int approval_status(struct tt_admission *admission, struct tt_object *app
     struct tt_str decision = tt_json_mut_get_str(approval->root, "status.decision");
     struct tt_str name = tt_object_name(old);
     if (decided.len > 0) {
-        return TT_FAIL(err, TT_ECONFLICT, "approvals \"%.*s\" is decided already: %.*s by %.*s",
+        return TT_FAIL(err, TT_ECONFLICT, "approvals \"%.*s\" has already been decided: %.*s by %.*s",
                        TT_STR_ARG(name), TT_STR_ARG(decided),
                        TT_STR_ARG(tt_json_mut_get_str(old->root, "status.by")));
     }
     if (!is_assignee(admission->subject, tt_json_mut_get(old->root, "spec.assignees"))) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "approvals \"%.*s\" is forbidden: \"%.*s\" is none of its assignees",
+                       "approvals \"%.*s\" is forbidden: \"%.*s\" is not an assignee",
                        TT_STR_ARG(name), TT_STR_ARG(admission->subject->user));
     }
     return decision.len == 0 || tt_json_set_str(approval->doc, approval->root, "status.by",

@@ -175,7 +175,7 @@ static int admit_machine(struct tt_admission *admission, const struct tt_object 
     return tt_json_mut_get(execution->root, "spec.variables") == NULL &&
                    tt_json_mut_get(execution->root, "spec.roleArn") == NULL
                ? admission_rely_on_choice(admission, execution, err)
-               : TT_FAIL(err, TT_EINVALID, "spec.variables and spec.roleArn go with a definition");
+               : TT_FAIL(err, TT_EINVALID, "spec.variables and spec.roleArn require spec.definition");
 }
 
 /* Limits the size of the inline JSON, which is part of every write of the execution. */
@@ -214,23 +214,20 @@ static int admit_definition(struct tt_admission *admission, struct tt_object *ex
     if (is_chosen || !tt_str_eq(tt_json_mut_get_str(execution->root, "spec.stateMachine"),
                                 tt_object_name(execution))) {
         return TT_FAIL(err, TT_EINVALID,
-                       "with a definition, spec.stateMachine is the name of the execution itself, "
-                       "without version and alias");
+                       "with spec.definition, spec.stateMachine must be the execution's own name, without a version or alias");
     }
     if (!is_small(execution)) {
         return TT_FAIL(err, TT_EINVALID,
-                       "spec.definition and spec.variables have at most %d KiB together: write a "
-                       "StateMachine",
+                       "spec.definition and spec.variables must not exceed %d KiB in total: create a StateMachine instead",
                        TT_JOURNAL_OWN_SIZE_MAX >> 10);
     }
     if (find_machine(admission, execution) != NULL) {
         return TT_FAIL(err, TT_EINVALID,
-                       "with a definition, it cannot have the name of a StateMachine");
+                       "an execution with spec.definition must not be named after a StateMachine");
     }
     if (admission->subject == NULL || !tt_admission_may(admission, &question)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "executions.workflow.tutti.dev: one with a definition is for those who may "
-                       "create statemachines");
+                       "executions.workflow.tutti.dev: spec.definition requires permission to create statemachines");
     }
     int r = admission_state_machine_plugin.on_create(admission, execution, err);
     return r == TT_OK ? admission_rely_on_choice(admission, execution, err) : r;

@@ -77,7 +77,7 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
     yyjson_mut_val *value;
     if (tt_json_mut_get(object->root, "spec.podCIDR") !=
         NULL) { /* it could attract other nodes' pod traffic */
-        return forbid(object, "set the range of its pods' addresses", err);
+        return forbid(object, "set spec.podCIDR", err);
     }
     yyjson_mut_obj_foreach(tt_json_mut_get(object->root, "metadata.labels"), index, count, key,
                            value)

@@ -56,8 +56,7 @@ static int judge_names(struct tt_admission *admission, const struct tt_object *p
     return refused == 0
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: its writer needs the right to place on "
-                         "sites.site.tutti.dev%s",
+                         "%s is forbidden: the user needs permission to place on sites.site.tutti.dev%s",
                          admission_title(placement, admission->arena), told != NULL ? told : "");
 }
 
@@ -72,8 +71,7 @@ static int judge_sites(struct tt_admission *admission, const struct tt_object *p
     return are_named && yyjson_mut_arr_size(names) <= TT_PLACED_SITES_MAX
                ? judge_names(admission, placement, names, err)
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: its writer needs the right to place on all "
-                         "sites.site.tutti.dev, or names in spec.siteNames those he may place on",
+                         "%s is forbidden: the user needs permission to place on all sites.site.tutti.dev, or must list permitted sites in spec.siteNames",
                          admission_title(placement, admission->arena));
 }
 
@@ -85,8 +83,7 @@ static int judge_reached(struct tt_admission *admission, const struct tt_object 
     return old == NULL || judge_sites(admission, old, NULL) == TT_OK
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: it reaches other sites until now, and whoever changes "
-                         "or deletes it needs the right to place on those, too",
+                         "%s is forbidden: it currently targets other sites, and changing or deleting it requires permission to place on those too",
                          admission_title(old, admission->arena));
 }
 
@@ -136,8 +133,7 @@ static int placement_update(struct tt_admission *admission, struct tt_object *pl
                    (!has_stacks(placement) || tt_admission_may(admission, &stacks))
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: its writer needs the right to get the secrets of the "
-                         "namespace; its stacks, too, to place those",
+                         "%s is forbidden: the user needs permission to get secrets in the namespace, and to get stacks in order to place them",
                          admission_title(placement, admission->arena));
 }
 

@@ -73,7 +73,7 @@ static int priority_create(struct tt_admission *admission, struct tt_object *pod
         (class == NULL || name.len > 0 ||
          tt_json_set_str(pod->doc, pod->root, "spec.priorityClassName",
                          tt_json_get_str(class, "metadata.name")));
-    return is_set ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for the pod's priority");
+    return is_set ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the pod is too large to set its priority");
 }
 
 const struct tt_admission_plugin admission_priority_plugin = {

@@ -21,7 +21,7 @@ static int provider_update(struct tt_admission *admission, struct tt_object *pro
                                              .name = tt_json_mut_get_str(item, "secret")};
         if (!tt_admission_may(admission, &read)) {
             return TT_FAIL(err, TT_EFORBIDDEN,
-                           "%s is forbidden: its writer may not read the Secret %.*s/%.*s",
+                           "%s is forbidden: the user cannot read Secret %.*s/%.*s",
                            admission_title(provider, admission->arena), TT_STR_ARG(read.ns),
                            TT_STR_ARG(read.name));
         }

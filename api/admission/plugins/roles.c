@@ -59,7 +59,7 @@ static int missing(struct asking *asking, yyjson_val *rule)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
-    tt_buf_c(&text, "attempting to grant a right that the user does not hold: ");
+    tt_buf_c(&text, "attempting to grant RBAC permissions not currently held: ");
     tt_json_write(&text, rule);
     tt_buf_append(&text, "", 1);
     if (text.len > RULE_SHOWN_MAX) {
@@ -72,8 +72,7 @@ static int ask(struct asking *asking, yyjson_val *rule, const struct tt_rbac_req
 {
     if (++asking->questions > QUESTIONS_MAX) {
         return forbid(asking->object,
-                      "its rules name more rights than can be checked one by one: make several "
-                      "roles, or have the verb escalate",
+                      "its rules expand to too many permissions to check: split the role, or obtain the verb escalate",
                       asking->err);
     }
     return tt_admission_may(asking->admission, question) ? TT_OK : missing(asking, rule);
@@ -169,7 +168,7 @@ static bool ask_part(void *ctx, const struct tt_rbac_grant *grant)
     yyjson_doc *doc = NULL;
     if (!admission_rely_on_grant(asking->admission, grant)) {
         asking->code =
-            forbid(asking->object, "its role is made of too many others: have the verb bind on it",
+            forbid(asking->object, "its role aggregates too many roles: obtain the verb bind on it",
                    asking->err);
     } else {
         asking->code = tt_json_read(asking->admission->arena, part->value.bytes, &doc, asking->err);

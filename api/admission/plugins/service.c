@@ -144,7 +144,7 @@ static int give_address(const struct taken *taken, struct tt_object *object, uin
             return r;
         }
     } else if (choose(taken->addresses, ADDRESSES - 1, ADDRESSES_KEPT, start, &place) != TT_OK) {
-        return TT_FAIL(err, TT_EBUSY, "all addresses of " TT_SERVICE_RANGE_TEXT " are taken");
+        return TT_FAIL(err, TT_EBUSY, "all addresses in " TT_SERVICE_RANGE_TEXT " are allocated");
     } else {
         tt_ipv4_format(TT_SERVICE_RANGE_FIRST + place, text);
         wanted = tt_str_c(text);
@@ -200,7 +200,7 @@ static int give_port(const struct taken *taken, struct tt_object *object, yyjson
                            (long long)wanted);
         }
     } else if (choose(taken->ports, PORTS, 0, start, &place) != TT_OK) {
-        return TT_FAIL(err, TT_EBUSY, "all ports of nodes are taken");
+        return TT_FAIL(err, TT_EBUSY, "all node ports are allocated");
     }
     set(taken->ports, place);
     return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), TT_NODE_PORT_FIRST + place)

@@ -49,7 +49,7 @@ static int signing_create(struct tt_admission *admission, struct tt_object *requ
     }
     if (subject == NULL) { /* for example a Stack, whose identity fields are unverified */
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is forbidden: who wants a certificate has to ask for it himself",
+                       "%s is forbidden: a certificate must be requested directly by its user",
                        admission_title(request, admission->arena));
     }
     for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {

@@ -36,8 +36,7 @@ static int missing(const struct judge *judge, const char *verb, const struct tt_
     struct tt_str name = ref->name.len > 0 ? ref->name : TT_STR("*");
     bool is_part = judge->part != NULL;
     return TT_FAIL(err, TT_EFORBIDDEN,
-                   "stacks." TT_STACK_GROUP
-                   ": its %s%.*s needs the right to %s %.*s%s%.*s \"%.*s\"%s%.*s",
+                   "stacks." TT_STACK_GROUP ": its %s%.*s requires permission to %s %.*s%s%.*s \"%.*s\"%s%.*s",
                    is_part ? "resource " : "spec.outputs",
                    TT_STR_ARG(is_part ? judge->part->name : TT_STR("")), verb,
                    TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "", TT_STR_ARG(ref->group),
@@ -89,9 +88,7 @@ static int check_written_out(const struct judge *judge, const char *field, struc
                    tt_references_each(NULL, yyjson_obj_get(spec, field), NULL, &visit) == 0
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "stacks." TT_STACK_GROUP
-                         ": spec.%s of its resource %.*s is written out, without references, so "
-                         "that it can be checked",
+                         "stacks." TT_STACK_GROUP ": spec.%s of resource %.*s must be literal, without references, so that it can be authorized",
                          field, TT_STR_ARG(judge->part->name));
 }
 
@@ -151,12 +148,10 @@ static int check_named(const struct judge *judge, struct tt_err *err)
         return TT_OK;
     }
     return is_taken ? TT_FAIL(err, TT_EFORBIDDEN,
-                              "stacks." TT_STACK_GROUP ": its resource %.*s takes over a stack, "
-                              "which is for those who may do everything",
+                              "stacks." TT_STACK_GROUP ": resource %.*s adopts a stack, which requires all permissions",
                               TT_STR_ARG(part->name))
                     : TT_FAIL(err, TT_EFORBIDDEN,
-                              "stacks." TT_STACK_GROUP ": its resource %.*s must say %s, if only "
-                              "that it is empty, so that it can be checked",
+                              "stacks." TT_STACK_GROUP ": resource %.*s must specify %s, even if it is empty, so that it can be authorized",
                               TT_STR_ARG(part->name), field);
 }
 
@@ -302,8 +297,7 @@ static int judge_gone(struct judge *before, const struct tt_part *part, struct t
     return r != TT_OK || !part->is_protected
                ? r
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "stacks." TT_STACK_GROUP ": its resource %.*s is protected, and this "
-                         "would delete it: set protect: false first",
+                         "stacks." TT_STACK_GROUP ": resource %.*s is protected and would be deleted: set protect: false first",
                          TT_STR_ARG(part->name));
 }
 
@@ -379,8 +373,7 @@ static int refuse_reference(void *ctx, struct tt_str text, const struct tt_field
     return !tt_reference_parse(text, &reference)
                ? TT_OK
                : TT_FAIL(judge->err, TT_EINVALID,
-                         "%.*s: ${%.*s}: parameters of a stack that is in no other hold no "
-                         "references: write it where the value is used",
+                         "%.*s: ${%.*s}: parameters of a top-level stack cannot contain references: put the reference where the value is used",
                          TT_STR_ARG(tt_field_path_format(path, judge->scratch)), TT_STR_ARG(text));
 }
 

@@ -35,7 +35,7 @@ static int ask(const struct machine_judge *judge, const struct tt_kind *kind, co
                                              .every_name = true};
     return judge->admission->subject && tt_admission_may(judge->admission, &question)
                ? TT_OK
-               : forbid(judge, kind->kind, "needs rights that its writer does not have");
+               : forbid(judge, kind->kind, "requires permissions that the user does not have");
 }
 
 /* Executions must be started with startExecution, which limits nesting. Otherwise a workflow that
@@ -64,14 +64,14 @@ static int judge_task(const struct machine_judge *judge, yyjson_val *task, struc
     if (kind == NULL || !kind->namespaced || yyjson_obj_get(wish, "kind.$") != NULL ||
         yyjson_obj_get(wish, "apiVersion.$") != NULL) {
         return forbid(judge, name,
-                      "must name a kind with a namespace in its Parameters, as a text");
+                      "must specify a namespaced kind in its Parameters, as a literal");
     }
     if (is_refused(kind, is_delete)) {
-        return forbid(judge, name, "is refused: workflows do not make those");
+        return forbid(judge, name, "is not allowed: workflows cannot manage this kind");
     }
     if (admission_plugin_applies(&admission_stack_plugin, kind) &&
         !admission_may_do_everything(judge->admission)) {
-        return forbid(judge, name, "is for those who may do everything");
+        return forbid(judge, name, "requires all permissions");
     }
     int r = TT_OK;
     for (size_t i = is_delete ? 3 : 0; r == TT_OK && i < (is_delete ? 4 : 3); i++) {

@@ -140,7 +140,7 @@ int admission_count(const struct tt_admission *admission, const struct tt_object
     return r != TT_OK || (sum.count < max && sum.size < OF_MACHINE_SIZE_MAX)
                ? r
                : TT_FAIL(err, TT_ETOOLARGE,
-                         "%.*s has %zu %.*s of %zu bytes, and cannot have more: delete some",
+                         "%.*s has reached its limit with %zu %.*s totalling %zu bytes: delete some",
                          TT_STR_ARG(prefix->name), sum.count, TT_STR_ARG(prefix->resource),
                          sum.size);
 }
@@ -207,7 +207,7 @@ static int check_given(const struct tt_object *version, yyjson_mut_val *spec, st
         bool is_said = !yyjson_mut_is_str(value) || yyjson_mut_get_len(value) > 0;
         if (is_said && !tt_json_equal(value, tt_json_member(spec, name))) {
             return TT_FAIL(err, TT_ECONFLICT,
-                           "spec.%.*s is not what the state machine has now: leave it out",
+                           "spec.%.*s differs from the state machine's current value: omit it",
                            TT_STR_ARG(name));
         }
     }
@@ -262,7 +262,7 @@ int admission_machine_read(struct tt_admission *admission, const struct tt_objec
     int r = admission_read(admission, item, ret_machine, err);
     return r != TT_OK || tt_json_get(*ret_machine, "metadata.deletionTimestamp") == NULL
                ? r
-               : TT_FAIL(err, TT_ECONFLICT, "the state machine %.*s is being deleted",
+               : TT_FAIL(err, TT_ECONFLICT, "state machine %.*s is being deleted",
                          TT_STR_ARG(name));
 }
 
@@ -277,7 +277,7 @@ static int check_new(const struct tt_admission *admission, struct tt_str ns, yyj
                    tt_json_get_i64(machine, "metadata.generation", 1);
     return latest > 0 && is_same && admission_machine(admission, ns, name, latest) != NULL
                ? TT_FAIL(err, TT_ECONFLICT,
-                         "%.*s has not changed since its version %lld: there is nothing to publish",
+                         "%.*s has not changed since version %lld: there is nothing to publish",
                          TT_STR_ARG(name), (long long)latest)
                : TT_OK;
 }
@@ -299,7 +299,7 @@ static int version_create(struct tt_admission *admission, struct tt_object *vers
     int64_t number = tt_json_get_i64(machine, "status.latestVersion", 0) + 1;
     struct tt_str name = tt_workflow_version_name(admission->arena, all.name, number);
     if (!tt_str_eq(tt_object_name(version), name)) {
-        return TT_FAIL(err, TT_ECONFLICT, "the next version of %.*s is to have the name %.*s",
+        return TT_FAIL(err, TT_ECONFLICT, "the next version of %.*s must be named %.*s",
                        TT_STR_ARG(all.name), TT_STR_ARG(name));
     }
     r = check_new(admission, all.ns, machine, err);

@@ -37,7 +37,7 @@ static int check_size(struct tt_admission *admission, const struct tt_object *ob
     }
     if (r == TT_OK && sum.size > TT_WEBHOOKS_SIZE_MAX - TT_OBJECT_SIZE_MAX) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is forbidden: webhooks and policies may have %d MiB together",
+                       "%s is forbidden: webhooks and policies must not exceed %d MiB in total",
                        admission_title(object, admission->arena), TT_WEBHOOKS_SIZE_MAX >> 20);
     }
     return r;

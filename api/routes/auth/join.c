@@ -141,8 +141,7 @@ static int make_token(struct api_request *rq, yyjson_mut_val *root, struct token
         !copy_text(tt_json_mut_get_str(root, "name"), op->name, sizeof op->name) ||
         (op->role == TT_IDENTITY_SITE && op->name[0] == '\0')) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "a token needs a role (server, agent or site), may have a name, which a "
-                       "site's must, and ttlSeconds between 1 and %d",
+                       "a token requires a role (server, agent or site), a name if it is for a site, and ttlSeconds between 1 and %d",
                        TOKEN_TTL_S_MAX);
     }
     yyjson_mut_val *keys = yyjson_mut_obj_get(root, "withKeys");
@@ -150,7 +149,7 @@ static int make_token(struct api_request *rq, yyjson_mut_val *root, struct token
     if ((keys != NULL && !yyjson_mut_is_bool(keys)) ||
         (with_keys && (op->role != TT_IDENTITY_SERVER || op->name[0] == '\0'))) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "withKeys is true or false; only a server with a name may get the keys");
+                       "withKeys must be a boolean, and true requires role server and a name");
     }
     char fingerprint[TT_PKI_FINGERPRINT_SIZE];
     struct tt_join_token token;
@@ -351,9 +350,7 @@ static int refuse_token(struct tt_err *err)
 {
     tt_err_init(err);
     return TT_FAIL(err, TT_EUNAUTHORIZED,
-                   "the token does not count: unknown, expired, used, or for another name. An "
-                   "administrator makes a new one: tuttictl pki token agent|server --name NAME, or "
-                   "tuttictl site invite NAME");
+                   "invalid token: unknown, expired, already used, or for another name. An administrator can create a new one: tuttictl pki token agent|server --name NAME, or tuttictl site invite NAME");
 }
 
 static void join_cleanup(struct api_request *rq)
@@ -376,10 +373,10 @@ static int joined(struct api_request *rq, const struct api_outcome *outcome, str
         return refuse_token(err);
     }
     if (outcome->code) {
-        return TT_FAIL(err, outcome->code, "joining could not be committed");
+        return TT_FAIL(err, outcome->code, "the join could not be committed");
     }
     if (op->with_keys) {
-        TT_LOG(TT_LOG_WARN, "api", "a new server gets the cluster's keys",
+        TT_LOG(TT_LOG_WARN, "api", "sending the cluster's keys to a new server",
                TT_F_C("name", op->name));
     }
     return respond_certificate(rq, op->certificate, op->with_keys, err);
@@ -477,7 +474,7 @@ static int handle_join(struct api_request *rq, struct tt_err *err)
     struct tt_str name = tt_json_mut_get_str(root, "name");
     if (op->csr.len == 0 || name.len == 0 || !copy_text(name, op->name, sizeof op->name) ||
         !copy_text(tt_json_mut_get_str(root, "hosts"), op->hosts, sizeof op->hosts)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "joining needs token, name and csr");
+        return TT_FAIL(err, TT_EBADREQUEST, "joining requires token, name and csr");
     }
     r = api_row_key(rq, TT_STR("tokens"), tt_str_c(op->token.id), &op->token_key, err);
     if (r) {
@@ -519,8 +516,7 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
     api_store_id(rq->worker->api, version, store_id);
     if (api_is_revoked(version, store_id, peer)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is revoked and is not renewed: an administrator has to let it in again "
-                       "(tuttictl pki %s %s)",
+                       "%s is revoked and cannot be renewed: an administrator must readmit it (tuttictl pki %s %s)",
                        peer->uri, peer->role == TT_IDENTITY_USER ? "issue user" : "token",
                        peer->role == TT_IDENTITY_USER ? peer->name : tt_role_name(peer->role));
     }
@@ -544,8 +540,7 @@ static int handle_renew(struct api_request *rq, struct tt_err *err)
     }
     if (!tt_http_peer(rq->ex) || rq->claims) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "only the caller's own certificate can be renewed: show it, and impersonate "
-                       "nobody");
+                       "only the caller's own certificate can be renewed: present it, without impersonation");
     }
     yyjson_mut_val *root = NULL;
     struct renew_op *op = tt_arena_alloc(rq->arena, sizeof *op);
@@ -560,7 +555,7 @@ static int handle_renew(struct api_request *rq, struct tt_err *err)
     op->csr = tt_json_mut_get_str(root, "csr");
     if (op->csr.len == 0 ||
         !copy_text(tt_json_mut_get_str(root, "hosts"), op->hosts, sizeof op->hosts)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "renewal needs a csr");
+        return TT_FAIL(err, TT_EBADREQUEST, "renewal requires a csr");
     }
     api_barrier(rq, renew_with);
     return TT_OK;

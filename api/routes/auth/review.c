@@ -48,13 +48,13 @@ static const char *reason_of(struct api_request *rq, const struct tt_subject *su
 {
     if (!allowed) {
         return tt_auth_by_rules(subject)
-                   ? "no role that is bound to the user or its groups allows it"
+                   ? "no role bound to the user or their groups allows it"
                    : "the rules for this kind of identity do not allow it";
     }
     if (!rows->binding) {
         return tt_subject_in_group(subject, TT_STR(TT_GROUP_ADMINS))
-                   ? "the group " TT_GROUP_ADMINS " may do everything"
-                   : "allowed to every such identity";
+                   ? "the group " TT_GROUP_ADMINS " has all permissions"
+                   : "allowed for every identity of this kind";
     }
     char *binding = title_of(rq->arena, rows->binding);
     char *role = title_of(rq->arena, rows->part ? rows->part : rows->role);
@@ -94,7 +94,7 @@ static int read_question(yyjson_mut_val *root, struct tt_rbac_request *ret_quest
     yyjson_mut_val *path = tt_json_mut_get(root, "spec.nonResourceAttributes");
     if ((resource != NULL) == (path != NULL)) {
         return TT_FAIL(err, TT_EINVALID,
-                       "exactly one of resourceAttributes and nonResourceAttributes must be given");
+                       "exactly one of resourceAttributes and nonResourceAttributes must be specified");
     }
     *ret_question =
         (struct tt_rbac_request){.verb = tt_json_mut_get_text(resource ? resource : path, "verb"),
@@ -140,7 +140,7 @@ static int subject_of(struct api_request *rq, yyjson_mut_val *root, struct tt_su
     struct tt_str user = tt_json_mut_get_text(root, "spec.user");
     size_t count = yyjson_mut_arr_size(groups);
     if (user.len == 0 && count == 0) {
-        return TT_FAIL(err, TT_EINVALID, "spec.user: at least one of user or group must be given");
+        return TT_FAIL(err, TT_EINVALID, "spec.user: at least one of user or group must be specified");
     }
     if (count > GROUPS_MAX) {
         return TT_FAIL(err, TT_EINVALID, "spec.groups: Too many: must have at most %d items",
@@ -241,8 +241,7 @@ static int answer_rules(struct api_request *rq, struct tt_object *object, struct
         tt_rbac_each(api_rules_of(rq->worker), subject, ns, tell_role, &telling);
     } else if (!tt_json_set(object->doc, status, "incomplete", yyjson_mut_true(object->doc)) ||
                !tt_json_set_str(object->doc, status, "evaluationError",
-                                TT_STR("servers and agents have rules that depend on what is "
-                                       "stored: docs/guides/access/access.md"))) {
+                                TT_STR("the permissions of servers and agents depend on stored objects: see docs/guides/access/access.md"))) {
         return api_no_memory(err);
     }
     if (!status || telling.full || !tt_json_set(object->doc, object->root, "status", status)) {

@@ -38,7 +38,7 @@ static int read_change(struct api_request *rq, struct change *ret_change, struct
             ret_change->distrust = yyjson_mut_get_bool(value);
         } else {
             return TT_FAIL(err, TT_EBADREQUEST,
-                           "issuer: a text, distrust: true or false; no others");
+                           "the body may contain only issuer (a string) and distrust (a boolean)");
         }
     }
     return TT_OK;
@@ -49,8 +49,8 @@ static int changed(struct api_request *rq, const struct api_outcome *outcome, st
     if (outcome->code) {
         return TT_FAIL(err, outcome->code,
                        outcome->code == TT_ECONFLICT
-                           ? "the keys of tokens were changed by somebody else meanwhile"
-                           : "the keys of tokens could not be changed");
+                           ? "the token signing keys were modified concurrently"
+                           : "the token signing keys could not be updated");
     }
     api_respond_success(rq, 200, TT_STR(""), TT_STR(""));
     return TT_OK;
@@ -67,7 +67,7 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
     if (!config->sealer) {
         return TT_FAIL(
             err, TT_EUNAVAILABLE,
-            "this server cannot seal the keys of tokens: start it with --encryption-key");
+            "this server cannot encrypt token signing keys: start it with --encryption-key");
     }
     int r = item ? api_token_keys_open(config->sealer, item, &present, err) : TT_OK;
     if (r && !change->distrust) {
@@ -110,7 +110,7 @@ static int present_keys(struct api_request *rq, struct tt_version *version,
     if (r == TT_OK && !*ret_keys) {
         return TT_FAIL(
             err, TT_EUNAVAILABLE,
-            "this cluster has no keys for tokens: start its servers with --encryption-key");
+            "this cluster has no token signing keys: start its servers with --encryption-key");
     }
     return r;
 }

@@ -35,7 +35,7 @@ static int read_audiences(yyjson_mut_val *list, struct wish *wish, struct tt_err
     while ((audience = yyjson_mut_arr_iter_next(&iter))) {
         struct tt_str text = tt_json_mut_str_of(audience);
         if (wish->audience_count == TT_TOKEN_AUDIENCES_MAX || text.len == 0) {
-            return invalid(err, "spec.audiences: at most 16, none of them empty");
+            return invalid(err, "spec.audiences: must have at most 16 items, none of them empty");
         }
         wish->audiences[wish->audience_count++] = text;
     }
@@ -62,7 +62,7 @@ static int read_spec(yyjson_mut_val *root, struct wish *wish, struct tt_err *err
                  tt_str_eq_c(wish->bound_kind, "Node");
     if (tt_json_mut_get(root, "spec.boundObjectRef") != NULL &&
         (!known || wish->bound.name.len == 0 || (version.len > 0 && !tt_str_eq_c(version, "v1")))) {
-        return invalid(err, "spec.boundObjectRef: a Pod, Secret or Node (v1) with its name");
+        return invalid(err, "spec.boundObjectRef: must name a Pod, Secret or Node (v1)");
     }
     return read_audiences(tt_json_mut_get(root, "spec.audiences"), wish, err);
 }
@@ -99,8 +99,7 @@ static int check_node(struct api_request *rq, const struct wish *wish, yyjson_va
     return allowed
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
-                         "serviceaccounts \"%.*s\" is forbidden: node \"%.*s\" may only request "
-                         "tokens that are bound to its own pods, for the audiences they name",
+                         "serviceaccounts \"%.*s\" is forbidden: node \"%.*s\" may only request tokens that are bound to its own pods, for the audiences they specify",
                          TT_STR_ARG(rq->path.name), TT_STR_ARG(node));
 }
 
@@ -115,8 +114,7 @@ static int check_bound(struct api_request *rq, const struct wish *wish, yyjson_v
     }
     if (wish->bound.uid.len > 0 && !tt_str_eq(uid, wish->bound.uid)) {
         return TT_FAIL(err, TT_ECONFLICT,
-                       "the UID in the bound object reference (%.*s) does not match that of %.*s "
-                       "\"%.*s\": it was deleted and made anew",
+                       "the UID in the bound object reference (%.*s) does not match that of %.*s \"%.*s\": it was deleted and recreated",
                        TT_STR_ARG(wish->bound.uid), TT_STR_ARG(wish->bound_kind),
                        TT_STR_ARG(wish->bound.name));
     }
@@ -219,7 +217,7 @@ static int sign(struct api_request *rq, const struct tt_token_source *source,
     if (r == TT_OK && !keys) {
         return TT_FAIL(
             err, TT_EUNAVAILABLE,
-            "this cluster has no keys for tokens: start its servers with --encryption-key");
+            "this cluster has no token signing keys: start its servers with --encryption-key");
     }
     if (r) {
         return r;

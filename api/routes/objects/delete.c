@@ -243,7 +243,7 @@ static int rely(struct piece *piece, const struct tt_admission *admission, struc
         }
         if (piece->relied_count == RELIED_MAX) {
             return TT_FAIL(err, TT_ETOOLARGE,
-                           "these objects depend on too many others: delete them one by one");
+                           "these objects depend on too many others: delete them individually");
         }
         piece->relied_count++;
         piece->compares[piece->compare_count++] = admission->compares[i];
@@ -314,7 +314,7 @@ static int collection_proposed(struct api_request *rq, const struct api_outcome 
         return TT_OK;
     }
     if (outcome->code) {
-        return TT_FAIL(err, outcome->code, "the collection was deleted in part");
+        return TT_FAIL(err, outcome->code, "the collection was only partially deleted");
     }
     next_piece(rq);
     return TT_OK;

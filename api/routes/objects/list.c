@@ -120,7 +120,7 @@ static int check_revision(const struct api_request *rq, struct list_op *op, stru
     bool legacy_exact = !has_match && query->limit > 0;
     op->at_revision = exact || legacy_exact ? query->revision : 0;
     if (query->newest_first && op->at_revision > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "newestFirst is not for the past: no resourceVersion");
+        return TT_FAIL(err, TT_EBADREQUEST, "newestFirst cannot list a past revision: omit resourceVersion");
     }
     return check_match(query, exact, err);
 }
@@ -241,7 +241,7 @@ static int fill_piece(struct api_request *rq, struct list_op *op, bool *ret_end,
         op->sent++;
         count++;
         if (!tt_buf_ok(&op->piece)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "the page is too large: ask for fewer objects");
+            return TT_FAIL(err, TT_ETOOLARGE, "the page is too large: request fewer objects");
         }
     }
     return TT_OK;
@@ -284,7 +284,7 @@ static int wrap_table(struct api_request *rq, struct list_op *op, struct tt_err 
     tt_buf_str(buf, tt_buf_view(&op->piece));
     tt_table_end(buf);
     if (!tt_buf_ok(buf)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the page is too large: ask for fewer objects");
+        return TT_FAIL(err, TT_ETOOLARGE, "the page is too large: request fewer objects");
     }
     api_respond_json(rq, 200, tt_buf_view(buf));
     return TT_OK;
@@ -416,7 +416,7 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
     }
     if (r == TT_EINVALID) {
         tt_err_init(err);
-        return TT_FAIL(err, TT_EBADREQUEST, "the revision of the list lies in the future");
+        return TT_FAIL(err, TT_EBADREQUEST, "the list's revision is in the future");
     }
     if (r) {
         return r;

@@ -106,9 +106,9 @@ static int moved(struct tt_str key, struct tt_err *err)
 {
     struct tt_object_ref ref;
     return tt_key_parse(key, &ref)
-               ? TT_FAIL(err, TT_ECONFLICT, "%.*s \"%.*s\" has changed since the plan was made",
+               ? TT_FAIL(err, TT_ECONFLICT, "%.*s \"%.*s\" has changed since the plan was created",
                          TT_STR_ARG(ref.resource), TT_STR_ARG(ref.name))
-               : TT_FAIL(err, TT_ECONFLICT, "the store has changed since the plan was made");
+               : TT_FAIL(err, TT_ECONFLICT, "the store has changed since the plan was created");
 }
 
 static int check_history(const struct looked_at *all, struct tt_err *err)
@@ -153,7 +153,7 @@ int api_write_hold_plan(struct api_request *rq, struct api_write *op, struct tt_
     struct looked_at all = {.rq = rq, .version = version};
     if ((rq->verb != TT_VERB_CREATE && rq->verb != TT_VERB_UPDATE) ||
         rq->path.subresource.len > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "plannedAt goes with POST and PUT of objects");
+        return TT_FAIL(err, TT_EBADREQUEST, "plannedAt is supported only for POST and PUT of objects");
     }
     int r = make_plan(&all, op, err);
     if (r) {

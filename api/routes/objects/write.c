@@ -28,8 +28,7 @@ void api_write_warn_of_home(struct api_request *rq, const struct tt_object *obje
     yyjson_mut_val *marks = tt_json_mut_get(object->root, "metadata.annotations");
     if (tt_json_member(marks, TT_STR(TT_PLACED_BY)) != NULL) {
         tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
-                      "another cluster placed %.*s here and puts back what it says of it; without "
-                      "the annotation " TT_PLACED_BY " the object is this cluster's own",
+                      "%.*s was placed here by another cluster, which will revert this change; remove the annotation " TT_PLACED_BY " to manage it locally",
                       TT_STR_ARG(tt_object_name(object)));
     }
 }
@@ -209,7 +208,7 @@ static int outcome_error(const struct api_outcome *outcome, struct tt_err *err)
                        "or may not have been applied");
     case TT_ENOSPACE:
         return TT_FAIL(err, TT_ENOSPACE,
-                       "the servers' disk reserve is reached: only deletions are accepted");
+                       "the servers are low on disk space: only deletions are accepted");
     case TT_EBUSY:
         return TT_FAIL(err, TT_EBUSY, "Too many requests, please try again later.");
     default:
@@ -378,8 +377,8 @@ static int check_growth(struct api_request *rq, const struct api_write *op,
         (is_agent && written_size(rq, op->text) <= size_max)) {
         return TT_OK;
     }
-    return TT_FAIL(err, TT_ETOOLARGE, "%s may not make an object larger than %zu bytes",
-                   is_agent ? "a node's agent" : "a client", size_max);
+    return TT_FAIL(err, TT_ETOOLARGE, "%s may not grow an object beyond %zu bytes",
+                   is_agent ? "a node agent" : "a client", size_max);
 }
 
 static int rely_on_rules(const struct api_request *rq, struct api_write *op, struct tt_err *err)

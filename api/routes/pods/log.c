@@ -95,7 +95,7 @@ static int agent_get(struct api_request *rq, const struct tt_agent_place *place,
         return TT_OK;
     }
     if (agents->count >= AGENTS_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "too many nodes are being asked for logs");
+        return TT_FAIL(err, TT_EBUSY, "log requests are open to too many nodes");
     }
     char uri[TT_AGENT_HOST_SIZE];
     int r = tt_agent_place_identity(rq->worker->api->config.cluster_name, place, uri, err);
@@ -375,7 +375,7 @@ static int check_socket(const struct tt_http_request *http, struct tt_err *err)
                    (tt_str_eq_nocase(http->upgrade, TT_STR("websocket")) && is_known)
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST,
-                         "logs come as text, or by WebSocket as " LOG_PROTOCOL);
+                         "logs are served as text, or over WebSocket as " LOG_PROTOCOL);
 }
 
 static int handle_log(struct api_request *rq, struct tt_err *err)
@@ -385,7 +385,7 @@ static int handle_log(struct api_request *rq, struct tt_err *err)
         return r;
     }
     if (!rq->worker->api->config.client_tls) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no identity to ask agents with");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no client certificate for connecting to agents");
     }
     if (tt_str_eq_c(rq->path.resource, "pods")) {
         api_barrier(rq, log_from);

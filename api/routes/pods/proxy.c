@@ -269,7 +269,7 @@ static void tell_failure(struct passage *passage, const struct tt_err *cause)
     struct tt_err err;
     tt_err_init(&err);
     if (!cause) {
-        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the pod did not answer in HTTP");
+        (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the pod did not send a valid HTTP response");
     }
     if (passage->is_streaming) {
         api_stream_abort(rq);
@@ -411,11 +411,11 @@ static int add_slash(struct api_request *rq, struct tt_err *err)
 static int handle_proxy(struct api_request *rq, struct tt_err *err)
 {
     if (!rq->worker->api->config.client_tls) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no identity to ask agents with");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no client certificate for connecting to agents");
     }
     if (rq->http->upgrade.len > 0 || rq->http->method == TT_HTTP_OTHER) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "only plain HTTP requests are passed on: use port-forward for others");
+                       "only plain HTTP requests can be proxied: use port-forward for other protocols");
     }
     bool is_read = rq->http->method == TT_HTTP_GET || rq->http->method == TT_HTTP_HEAD;
     if (rq->path.rest.len == 0 && is_read) {

@@ -17,7 +17,7 @@ static int take_name(struct tt_str text, struct tt_pod_port_query *query, bool *
     if (rest.len > 0 || count == 0 ||
         (has_scheme && parts[0].len > 0 && !is_tls && !tt_str_eq_c(parts[0], "http"))) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "\"%.*s\": give NAME, NAME:PORT, http:NAME:PORT or https:NAME:PORT",
+                       "\"%.*s\": must be NAME, NAME:PORT, http:NAME:PORT or https:NAME:PORT",
                        TT_STR_ARG(text));
     }
     query->name = parts[has_scheme];

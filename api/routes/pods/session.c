@@ -117,11 +117,11 @@ static int session_from(struct api_request *rq, struct tt_version *version, stru
 static int handle_session(struct api_request *rq, struct tt_err *err)
 {
     if (!rq->worker->api->config.client_tls) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no identity to ask agents with");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "this server has no client certificate for connecting to agents");
     }
     if (rq->http->upgrade.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
-                       "%.*s needs an upgrade of the connection to SPDY/3.1 or WebSocket",
+                       "%.*s requires a connection upgrade to SPDY/3.1 or WebSocket",
                        TT_STR_ARG(rq->path.subresource));
     }
     api_barrier(rq, session_from);

@@ -136,8 +136,7 @@ static void send_on(struct question *question)
         question->next++;
     }
     (void)TT_FAIL(&question->failure, TT_EUNAVAILABLE,
-                  "site %s has no link to this server: `tuttid site` runs there, and its --hub "
-                  "names every server",
+                  "site %s has no link to this server: check that `tuttid site` runs there and that its --hub lists every server",
                   question->site);
     send_back(question);
 }
@@ -234,15 +233,15 @@ static int check_changes(const struct link *link, const struct question *questio
 {
     const struct tally is = count_asked(link, question->user, true);
     if (is.of_both >= CHANGES_USER_LINK_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "site %s makes %d changes of yours already", question->site,
+        return TT_FAIL(err, TT_EBUSY, "site %s is already processing %d of your writes", question->site,
                        CHANGES_USER_LINK_MAX);
     }
     if (is.of_user >= CHANGES_USER_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "sites make %d changes of yours already", CHANGES_USER_MAX);
+        return TT_FAIL(err, TT_EBUSY, "sites are already processing %d of your writes", CHANGES_USER_MAX);
     }
     return is.count < CHANGES_MAX && is.of_link < CHANGES_LINK_MAX
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "too many changes wait for site %s", question->site);
+               : TT_FAIL(err, TT_EBUSY, "too many writes are waiting for site %s", question->site);
 }
 
 /* Limits each user's requests, because reads can also wait for seconds. */
@@ -251,7 +250,7 @@ static int check_user(const struct link *link, const struct question *question, 
     const struct tally is = count_asked(link, question->user, false);
     return is.of_both < ASKED_LINK_MAX / USER_PART && is.of_user < ASKED_MAX / USER_PART
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "%u requests of yours wait for sites, %u of them for %s",
+               : TT_FAIL(err, TT_EBUSY, "%u of your requests are waiting for sites, %u of them for %s",
                          is.of_user, is.of_both, question->site);
 }
 
@@ -260,12 +259,11 @@ static int check_room(const struct link *link, const struct question *question, 
     const struct links *links = link->links;
     if (link->asked_count == ASKED_LINK_MAX || links->asked_count == ASKED_MAX ||
         links->body_size + question->body.len > BODIES_SIZE_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "too many requests wait for site %s", question->site);
+        return TT_FAIL(err, TT_EBUSY, "too many requests are waiting for site %s", question->site);
     }
     if (is_change(question) && !link->takes_changes) {
         return TT_FAIL(err, TT_EMETHOD,
-                       "site %s can only be read from here: its `tuttid site` is older than this "
-                       "server",
+                       "site %s is read-only from here: its `tuttid site` is older than this server",
                        question->site);
     }
     int r = is_change(question) ? check_changes(link, question, err) : TT_OK;
@@ -285,9 +283,9 @@ static void ask(struct link *link, struct question *question)
     write_line(question, &line);
     const struct tt_http_part part = {.bytes = tt_buf_view(&line)};
     if (!tt_buf_ok(&line)) {
-        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the request is too long for a link");
+        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the request is too long for a site link");
     } else if (tt_http_stream_write(link->rq->ex, &part, 1) != TT_OK) {
-        (void)TT_FAIL(&question->failure, TT_EBUSY, "site %s does not read", question->site);
+        (void)TT_FAIL(&question->failure, TT_EBUSY, "site %s is not reading from its link", question->site);
     } else {
         question->link = link;
         question->deadline_ms =
@@ -459,10 +457,10 @@ static int proxy_from(struct api_request *rq, struct tt_version *version, struct
 static int handle_proxy(struct api_request *rq, struct tt_err *err)
 {
     if (method_of(rq->http) == NULL) {
-        return TT_FAIL(err, TT_EMETHOD, "sites are asked with GET, POST, PUT, PATCH and DELETE");
+        return TT_FAIL(err, TT_EMETHOD, "requests to sites must use GET, POST, PUT, PATCH or DELETE");
     }
     if (rq->path.rest.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "what of the site? Its API begins behind …/proxy/");
+        return TT_FAIL(err, TT_EBADREQUEST, "missing path: append a path of the site's API after /proxy/");
     }
     api_barrier(rq, proxy_from);
     return TT_OK;
@@ -475,7 +473,7 @@ static int check_site(const struct api_request *rq, struct tt_err *err)
 {
     return rq->subject.kind == TT_SUBJECT_SITE && tt_str_eq(rq->subject.site, rq->path.name)
                ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN, "only site %.*s itself opens its link",
+               : TT_FAIL(err, TT_EFORBIDDEN, "only site %.*s itself can open its link",
                          TT_STR_ARG(rq->path.name));
 }
 
@@ -483,8 +481,7 @@ static int check_site(const struct api_request *rq, struct tt_err *err)
 static int fail_unknown(struct question *question)
 {
     return TT_FAIL(&question->failure, TT_ETIMEOUT,
-                   "site %s has the change, but does not say what came of it: it may or may not "
-                   "have been made",
+                   "site %s received the write but did not report the result: it may or may not have been applied",
                    question->site);
 }
 
@@ -499,7 +496,7 @@ static void link_lost(struct api_request *rq)
             take_off(question);
             (void)(question->is_taken ? fail_unknown(question)
                                       : TT_FAIL(&question->failure, TT_EUNAVAILABLE,
-                                                "the link of site %s was lost", question->site));
+                                                "the link to site %s was lost", question->site));
             send_back(question);
         }
     }
@@ -614,7 +611,7 @@ static void begin_stream(struct link *link, struct question *question)
         }
     }
     (void)TT_FAIL(&question->failure, TT_EBUSY,
-                  "too much is being followed at site %s: %d streams at a time, %d of one user",
+                  "too many streams to site %s: the limit is %d, and %d per user",
                   question->site, STREAMS_LINK_MAX, STREAMS_LINK_MAX / USER_PART);
     write_gone(link, question->id);
 }
@@ -640,7 +637,7 @@ static int go_on(struct api_request *rq, const struct site_heading *heading, str
     const struct site_stream_piece piece = {.is_last = !heading->has_more,
                                             .is_broken = heading->status >= 300};
     if (stream == NULL) {
-        return TT_FAIL(err, TT_ENOTFOUND, "nobody waits for this answer any more");
+        return TT_FAIL(err, TT_ENOTFOUND, "no request is waiting for this response");
     }
     return heading->is_ask ? site_stream_ask(stream, rq, err)
                            : site_stream_give(stream, rq, &piece, err);
@@ -658,7 +655,7 @@ static void take_answer(struct api_request *rq, struct question *question,
     site_heading_warnings(heading->rest, &question->warnings);
     tt_buf_str(&question->answer, rq->http->body);
     if (!tt_buf_ok(&question->answer)) {
-        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the answer of site %s is too large",
+        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the response from site %s is too large",
                       question->site);
     } else if (heading->has_more) {
         begin_stream(link, question);
@@ -684,7 +681,7 @@ static int handle_answer(struct api_request *rq, struct tt_err *err)
         return r;
     }
     if (!site_heading_parse(rq->http->query, &heading)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "an answer needs ?id=NUMBER&status=NUMBER");
+        return TT_FAIL(err, TT_EBADREQUEST, "a response requires ?id=NUMBER&status=NUMBER");
     }
     struct link *link = find_link(links, rq->subject.site);
     if (link != NULL) {
@@ -699,7 +696,7 @@ static int handle_answer(struct api_request *rq, struct tt_err *err)
         return go_on(rq, &heading, err);
     }
     if (heading.has_more && !question->is_stream) {
-        return TT_FAIL(err, TT_EBADREQUEST, "this answer has to come in one piece");
+        return TT_FAIL(err, TT_EBADREQUEST, "this response must not be chunked");
     }
     take_answer(rq, question, &heading);
     api_respond_json(rq, 200, TT_STR("{}"));
@@ -740,8 +737,8 @@ static int fail_late(struct question *question)
     }
     return is_change(question)
                ? TT_FAIL(&question->failure, TT_EUNAVAILABLE,
-                         "site %s did not take the change: nothing was changed", question->site)
-               : TT_FAIL(&question->failure, TT_ETIMEOUT, "site %s does not answer",
+                         "site %s did not fetch the write: nothing was changed", question->site)
+               : TT_FAIL(&question->failure, TT_ETIMEOUT, "site %s did not respond in time",
                          question->site);
 }
 
@@ -789,7 +786,7 @@ static const struct api_operation operations[] = {
     {TT_VERB_GET, "link", "site.tutti.dev", handle_link},
     {TT_VERB_CREATE, "link", "site.tutti.dev", handle_answer},
 };
-const struct api_feature api_site_link_feature = {.name = "links of sites",
+const struct api_feature api_site_link_feature = {.name = "site links",
                                                   API_OPERATIONS(operations),
                                                   .open = open_links,
                                                   .tick = tick_links,

@@ -80,7 +80,7 @@ static void refuse(struct api_request **waiting)
         tt_err_init(&err);
         rq->op = NULL;
         rq->cleanup = NULL;
-        (void)TT_FAIL(&err, TT_ENOTFOUND, "the client is gone");
+        (void)TT_FAIL(&err, TT_ENOTFOUND, "the client has disconnected");
         api_fail(rq, &err);
     }
 }
@@ -145,10 +145,10 @@ int site_stream_give(struct site_stream *stream, struct api_request *rq,
                      const struct site_stream_piece *piece, struct tt_err *err)
 {
     if (stream->is_down_away) {
-        return TT_FAIL(err, TT_ECONFLICT, "the piece before was not taken yet");
+        return TT_FAIL(err, TT_ECONFLICT, "the previous chunk has not been consumed yet");
     }
     if (rq->http->body.len > PIECE_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a piece has at most %d bytes", PIECE_SIZE_MAX);
+        return TT_FAIL(err, TT_ETOOLARGE, "a chunk must not exceed %d bytes", PIECE_SIZE_MAX);
     }
     tt_buf_reset(&stream->down.bytes);
     tt_buf_str(&stream->down.bytes, rq->http->body);
@@ -164,7 +164,7 @@ int site_stream_give(struct site_stream *stream, struct api_request *rq,
 int site_stream_ask(struct site_stream *stream, struct api_request *rq, struct tt_err *err)
 {
     if (stream->asking != NULL) {
-        return TT_FAIL(err, TT_ECONFLICT, "the site asks already");
+        return TT_FAIL(err, TT_ECONFLICT, "the site already has a pending read on this stream");
     }
     stream->asking = rq;
     rq->op = stream;

@@ -49,7 +49,7 @@ static int newest_revision(struct api_request *rq, struct tt_version *version,
     *ret_item = key.len > 0 ? tt_version_get(version, key) : NULL;
     if (r == TT_OK && key.len > 0 && !*ret_item) { /* a 404 would make Terraform recreate everything */
         return TT_FAIL(err, TT_ECORRUPT,
-                       "terraformstaterevisions \"%.*s\", the newest one, is gone",
+                       "the current revision, terraformstaterevisions \"%.*s\", is missing",
                        TT_STR_ARG(name));
     }
     return r;
@@ -146,7 +146,7 @@ static int handle_backend(struct api_request *rq, struct tt_err *err)
                        "/tutti/v1/terraform/state/NAMESPACE/NAME");
     }
     if (way.method == TT_HTTP_OTHER) {
-        return TT_FAIL(err, TT_EMETHOD, "a lock is taken with POST and given back with DELETE");
+        return TT_FAIL(err, TT_EMETHOD, "use POST to acquire a lock and DELETE to release it");
     }
     struct tt_http_request *http = tt_arena_alloc(rq->arena, sizeof *http);
     const char *path = tt_arena_printf(

@@ -47,11 +47,9 @@ int terraform_room_check(const struct terraform_room *room, bool is_new, uint64_
     }
     return TT_FAIL(
         err, TT_ENOSPACE,
-        "all Terraform states together take %llu MiB, and those that are locked may take "
-        "%llu MiB more, of %llu MiB%s: delete states that are not needed any more, and "
-        "take away locks that were left behind (tuttictl get terraformstates -A)",
+        "Terraform states use %llu MiB and locks reserve %llu MiB more, of a limit of %llu MiB%s: delete unused states and remove stale locks (tuttictl get terraformstates -A)",
         (unsigned long long)(room->stored >> 20), (unsigned long long)(room->promised >> 20),
-        (unsigned long long)(max >> 20), is_new ? " for new ones" : "");
+        (unsigned long long)(max >> 20), is_new ? " for new states" : "");
 }
 
 size_t terraform_room_revisions(const struct terraform_room *room)

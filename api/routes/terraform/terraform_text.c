@@ -45,13 +45,13 @@ int terraform_head_read(struct tt_arena *arena, struct tt_str state,
     tt_arena_hold_secret(scratch);
     int r = tt_json_read_large(scratch, state, TT_API_TERRAFORM_SIZE_MAX, &doc, err);
     if (r) {
-        return TT_WRAP(err, r, "this is no Terraform state");
+        return TT_WRAP(err, r, "not a Terraform state");
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
     /* OpenTofu's encrypted states expose little more than serial and lineage. */
     bool is_encrypted = yyjson_obj_get(root, "encrypted_data") != NULL;
     if (!yyjson_is_obj(root) || (!yyjson_obj_get(root, "version") && !is_encrypted)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "this is no Terraform state: it has no version");
+        return TT_FAIL(err, TT_EBADREQUEST, "not a Terraform state: it has no version");
     }
     struct terraform_head head = {
         .serial = tt_json_get_i64(root, "serial", 0),
@@ -81,8 +81,7 @@ int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *r
     if (text_size > TERRAFORM_PACKED_SIZE_MAX) {
         return TT_FAIL(
             err, TT_ETOOLARGE,
-            "the state has %zu bytes, compressed %zu, and %d are kept: split the project, "
-            "or take large texts out of its resources",
+            "the state has %zu bytes (%zu compressed), but the compressed limit is %d: split the project, or remove large values from its resources",
             state.len, text_size, (int)TERRAFORM_PACKED_SIZE_MAX);
     }
     char *text = tt_arena_alloc(arena, text_size + 1);

@@ -33,7 +33,7 @@ static int make_state(struct api_request *rq, struct api_write *op, struct tt_ob
     struct tt_str subresource = rq->path.subresource;
     struct tt_issues found;
     if (rq->path.name.len > NAME_SIZE_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "the name of a state has at most %d characters",
+        return TT_FAIL(err, TT_EBADREQUEST, "a state's name must not exceed %d characters",
                        (int)NAME_SIZE_MAX);
     }
     rq->path.subresource = TT_STR("");
@@ -166,14 +166,14 @@ static int read_lock(struct api_request *rq, const struct api_write *op, yyjson_
 {
     yyjson_mut_doc *doc = NULL;
     if (op->body.len > LOCK_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a lock is described in %d bytes at most",
+        return TT_FAIL(err, TT_ETOOLARGE, "lock information must not exceed %d bytes",
                        (int)LOCK_SIZE_MAX);
     }
     int r =
         tt_json_parse(rq->worker->scratch, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
     *ret_lock = r ? NULL : yyjson_mut_doc_get_root(doc);
     if (r == TT_OK && tt_json_mut_get_str(*ret_lock, "ID").len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST, "the body names no lock: {\"ID\": \"…\"}");
+        return TT_FAIL(err, TT_EBADREQUEST, "the body must specify a lock: {\"ID\": \"...\"}");
     }
     return r;
 }

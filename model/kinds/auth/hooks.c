@@ -1,7 +1,7 @@
 /* The hooks of the auth kinds; see model/kinds/area.h. */
 #include "model/kinds/auth/hooks.h"
 
-#define NO_SIGNER "tutti signs no requests itself: it waits for a signer of yours"
+#define NO_SIGNER "tutti has no built-in signer: the request waits for an external signer"
 
 static const struct tt_field_warning certificate_signing_request_warnings[] = {
     {"spec.signerName", "kubernetes.io/kube-apiserver-client", NO_SIGNER},
@@ -13,7 +13,7 @@ static const struct tt_field_warning certificate_signing_request_warnings[] = {
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("certificates.k8s.io", "CertificateSigningRequest", "certificatesigningrequests"),
      .warnings = certificate_signing_request_warnings,
-     .stack_rejection = "who wants a certificate asks himself"},
+     .stack_rejection = "the client that needs a certificate requests it"},
 };
 
 static const struct tt_rule *const rules[] = {kinds_rules_rbac, NULL};

@@ -3,7 +3,7 @@
 
 #include "model/kinds/core/normalize.h"
 
-#define NO_BALANCER "there is no load balancer: the service is reached by its ports of nodes"
+#define NO_BALANCER "no load balancer is provisioned: the service is reachable on its node ports"
 
 static const struct tt_field_warning node_warnings[] = {
     {"spec.configSource", NULL, TT_WARN_NO_EFFECT},
@@ -87,22 +87,22 @@ static const struct tt_kind_hooks kinds[] = {
      .strategy = {.agents = TT_AGENT_PODS,
                   .grace_seconds = pod_grace_seconds,
                   .fold = kinds_fold_pod},
-     .stack_rejection = "a Deployment makes them"},
+     .stack_rejection = "use a Deployment to create pods"},
     {TT_KIND("coordination.k8s.io", "Lease", "leases"), .strategy.agents = TT_AGENT_LEASE},
     {TT_KIND("", "Node", "nodes"), .strategy.agents = TT_AGENT_NODE, .warnings = node_warnings,
-     .stack_rejection = "agents write them"},
+     .stack_rejection = "agents register nodes"},
     {TT_KIND("", "Secret", "secrets"),
      .strategy = {.agents = TT_AGENT_NEEDED, .is_sealed = true, .fold = kinds_fold_secret}},
     {TT_KIND("", "ConfigMap", "configmaps"), .strategy.agents = TT_AGENT_NEEDED},
     {TT_KIND("", "Event", "events"), .strategy.agents = TT_AGENT_EVENTS,
-     .stack_rejection = "they say what happened"},
+     .stack_rejection = "events are records, not desired state"},
     {TT_KIND("events.k8s.io", "Event", "events"), .storage_alias = &event_alias,
-     .stack_rejection = "they say what happened"},
+     .stack_rejection = "events are records, not desired state"},
     {TT_KIND("", "Namespace", "namespaces"),
      .strategy = {.lasting = lasting_namespaces,
                   .is_held = namespace_is_held,
                   .set_ending = namespace_set_ending},
-     .stack_rejection = "a stack lies in one that is there"},
+     .stack_rejection = "a Stack lives in an existing namespace"},
     {TT_KIND("scheduling.k8s.io", "PriorityClass", "priorityclasses"),
      .strategy.lasting = lasting_priorities},
     {TT_KIND("node.k8s.io", "RuntimeClass", "runtimeclasses"), .strategy.agents = TT_AGENT_READER},

@@ -31,7 +31,7 @@ int tt_server_hosts(const char *hosts, char ret_hosts[TT_SERVER_HOSTS_SIZE], str
         }
     }
     if (!tt_buf_ok(&all)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "too many names and addresses of the server");
+        return TT_FAIL(err, TT_ETOOLARGE, "too many server host names and addresses");
     }
     memcpy(ret_hosts, all.ptr, all.len);
     ret_hosts[all.len] = '\0';

@@ -223,7 +223,7 @@ static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, c
     if (is_v6 ? tt_str_eq_c(text, "::1") || tt_str_starts(text, TT_STR("fe80:"))
               : !tt_ipv4_parse(text, &address)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name,
-                   "Invalid value: \"%.*s\": must be a valid IP address that others can reach",
+                   "Invalid value: \"%.*s\": must be a valid, routable IP address",
                    TT_STR_ARG(text));
         return;
     }
@@ -231,8 +231,7 @@ static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, c
     if (first == 0 || first == 127 || first >= 224 ||
         (!is_v6 && address >> 16 == (169u << 8 | 254u))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name,
-                   "Invalid value: \"%.*s\": may not be unspecified, or in the loopback range "
-                   "(127.0.0.0/8), the link-local range (169.254.0.0/16) or that of multicast",
+                   "Invalid value: \"%.*s\": may not be unspecified, or in the loopback range (127.0.0.0/8), the link-local range (169.254.0.0/16) or the multicast range",
                    TT_STR_ARG(text));
     }
 }

@@ -67,7 +67,7 @@ static void check_count(struct rule_check *ctx, yyjson_mut_val *old,
     if (all > CONTAINERS_MAX &&
         now > yyjson_mut_arr_size(tt_json_mut_get(old, "spec.ephemeralContainers"))) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, spec, "ephemeralContainers",
-                   "Forbidden: a pod has at most %d containers of all kinds", CONTAINERS_MAX);
+                   "Forbidden: a pod may have at most %d containers in total", CONTAINERS_MAX);
     }
 }
 

@@ -59,9 +59,7 @@ static void check_name(struct rule_check *ctx, struct tt_str name, const struct 
                     tt_str_eq_c(name, "ephemeral-storage") || is_huge(name);
     if (tt_str_find(name, '/') < 0 && !is_known) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
-                   "Invalid value: \"%.*s\": must be a standard resource for containers (cpu, "
-                   "memory, ephemeral-storage, hugepages-SIZE) or a device's name with its domain "
-                   "(example.com/gpu)",
+                   "Invalid value: \"%.*s\": must be a standard resource for containers (cpu, memory, ephemeral-storage, hugepages-SIZE) or a fully qualified extended resource (example.com/gpu)",
                    TT_STR_ARG(tt_str_head(name, 128)));
     } else if (!is_native(name) && tt_str_starts(name, TT_STR("requests."))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
@@ -245,8 +243,7 @@ void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
         if (tt_quantity_parse(text, &amount) && !is_whole(&amount)) {
             struct tt_str field = tt_field_path_format(&here, issues->arena);
             tt_issues_add(issues, TT_ISSUE_INVALID, field,
-                          "%.*s: fractional byte value \"%.*s\": m is a thousandth, did you mean M "
-                          "or Mi?",
+                          "%.*s: fractional byte value \"%.*s\": m means milli; did you mean M or Mi?",
                           TT_STR_ARG(field), TT_STR_ARG(text));
         }
     }

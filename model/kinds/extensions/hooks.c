@@ -1,9 +1,9 @@
 /* The hooks of the extensions kinds; see model/kinds/area.h. */
 #include "model/kinds/extensions/hooks.h"
 
-#define NO_AUDIT   "there is no audit log yet: it has no effect"
-#define NO_PASSING "not supported yet: requests for this part of the API stay here"
-#define BY_EGRESS  "called only when the servers' operator allows its host (--egress)"
+#define NO_AUDIT   "has no effect: audit logging is not supported yet"
+#define NO_PASSING "not supported yet: requests for this API are not proxied to the service"
+#define BY_EGRESS  "called only if the server's --egress option allows its host"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
     {"spec", NULL, TT_WARN_NO_EFFECT},

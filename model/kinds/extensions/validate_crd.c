@@ -51,7 +51,7 @@ static void check_label(struct rule_check *ctx, yyjson_mut_val *names, const cha
     const char *why = text.len > 0 ? format_dns1035_label(tt_str(small, lower(text, small))) : NULL;
     bool is_kind = name[0] == 'k' || name[0] == 'l';
     if (why == NULL && !is_kind && text.len > 0 && !tt_str_eq_c(text, small)) {
-        why = "must be in lower case";
+        why = "must be lower case";
     }
     if (why != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name, "Invalid value: \"%.*s\": %s",
@@ -177,7 +177,7 @@ static void check_versions(struct rule_check *ctx, yyjson_mut_val *spec,
     }
     if (served == 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, &list, "",
-                   "Invalid value: must have at least one version that is served");
+                   "Invalid value: must have at least one served version");
     }
 }
 
@@ -272,8 +272,7 @@ void kinds_advise_definition(struct tt_issues *issues, yyjson_mut_val *root)
     struct tt_str rule = schema_rules_unchecked(versions);
     if (rule.len > 0) {
         tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.versions"),
-                      "spec.versions: x-kubernetes-validations: a function of this rule is not "
-                      "supported yet, it is not checked: %.*s",
+                      "spec.versions: x-kubernetes-validations: this rule uses an unsupported function and is not enforced: %.*s",
                       TT_STR_ARG(tt_str_head(rule, NAME_SIZE_MAX)));
     }
     if (has_word(versions, "deprecationWarning")) {

@@ -28,9 +28,9 @@ static void check_url(struct rule_check *ctx, struct tt_str url, const struct tt
     if (!tt_str_starts(url, TT_STR("https://")) || rest.len == 0 || rest.ptr[0] == '/') {
         problem = "must be https://HOST:PORT/PATH";
     } else if (tt_str_find(rest, '@') >= 0) {
-        problem = "user information is not permitted in it";
+        problem = "user information is not permitted in the URL";
     } else if (tt_str_find(rest, '?') >= 0 || tt_str_find(rest, '#') >= 0) {
-        problem = "queries and fragments are not permitted in it";
+        problem = "query parameters and fragments are not permitted in the URL";
     }
     if (problem != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "url", "Invalid value: \"%.*s\": %s",
@@ -146,7 +146,7 @@ static void binding_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (yyjson_mut_obj_get(where, "selector") != NULL) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, &params, "selector",
-                   "Forbidden: this server takes parameters from one object, by its name");
+                   "Forbidden: selectors are not supported; specify one parameter object by name");
     } else if (where != NULL && tt_json_mut_get_str(where, "name").len == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, &params, "name", "Required value");
     }

@@ -16,13 +16,13 @@ static void server_check(struct rule_check *ctx, yyjson_mut_val *val,
     bool is_aws = has(val, "aws");
     if (!is_aws && !has(val, "provider")) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "provider",
-                   "Required value: either provider or aws says who makes it");
+                   "Required value: must specify either provider or aws");
     } else if (is_aws && has(val, "provider")) {
-        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "provider", "Forbidden: aws makes it already");
+        rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "provider", "Forbidden: may not be set together with aws");
     }
     if (is_aws && yyjson_mut_obj_size(yyjson_mut_obj_get(val, "settings")) > 0) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "settings",
-                   "Forbidden: they are for programs, and aws has fields of its own");
+                   "Forbidden: applies only to external providers; use the fields of aws");
     }
 }
 
@@ -34,7 +34,7 @@ static void balancer_check(struct rule_check *ctx, yyjson_mut_val *val,
     for (size_t i = 0; i < 2; i++) {
         if (is_aws && has(val, fields[i])) {
             rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, fields[i],
-                       "Forbidden: it is that of a HAProxy, and aws says that there is none");
+                       "Forbidden: applies only to HAProxy; may not be set together with aws");
         } else if (!is_aws && !has(val, fields[i])) {
             rule_cause(ctx, TT_ISSUE_REQUIRED, path, fields[i], "Required value");
         }
@@ -48,7 +48,7 @@ static void health_check(struct rule_check *ctx, yyjson_mut_val *val,
     bool has_port = tt_json_mut_get_i64(val, "port", 0) > 0;
     if (!has_port && (page.len > 0 || !yyjson_mut_is_true(yyjson_mut_obj_get(val, "agent")))) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "port",
-                   "Required value: where the servers are asked, unless only their agents are");
+                   "Required value: the port to probe, unless only the agent is checked");
     }
     if (page.len > 0 && !tt_str_starts(page, TT_STR("/"))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "path", "Invalid value: must begin with '/'");

@@ -116,7 +116,7 @@ static const char *value_problem(struct tt_str type, struct tt_str value)
         return "must have 1 to 4096 characters";
     }
     if (memchr(value.ptr, '\n', value.len) != NULL) {
-        return "must be one line";
+        return "must be a single line";
     }
     if (tt_str_eq_c(type, "A") && !is_address(AF_INET, value)) {
         return "must be an IPv4 address for type A";
@@ -146,7 +146,7 @@ static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
     size_t n, size = 0;
     if (tt_str_eq_c(type, "CNAME") && yyjson_mut_arr_size(values) > 1) {
         rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "values",
-                   "Too many: must have at most 1 items: a name has one CNAME");
+                   "Too many: must have at most 1 item for type CNAME");
     } else if (yyjson_mut_arr_size(values) > VALUES_MAX) {
         rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "values", "Too many: must have at most %d items",
                    VALUES_MAX);
@@ -162,7 +162,7 @@ static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (size > VALUES_MAX_SIZE) {
         rule_cause(ctx, TT_ISSUE_TOO_LONG, path, "values",
-                   "Too long: must have at most %d bytes together, to fit into one update",
+                   "Too long: must have at most %d bytes in total, to fit in one update",
                    VALUES_MAX_SIZE);
     }
 }
@@ -175,14 +175,14 @@ static void check_keeper(struct rule_check *ctx, yyjson_mut_val *val,
     bool is_aws = yyjson_mut_obj_get(val, "aws") != NULL;
     if (is_aws == (server.len > 0)) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "server",
-                   "Required value: either server or aws says who keeps the zone");
+                   "Required value: must specify exactly one of server or aws");
     } else if (!is_aws && !is_server(server)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "server",
                    "Invalid value: \"%.*s\": must be HOST or HOST:PORT, such as ns.example.com:53",
                    TT_STR_ARG(tt_str_head(server, 128)));
     } else if (is_aws && yyjson_mut_obj_get(val, "tsigSecretRef") != NULL) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "tsigSecretRef",
-                   "Forbidden: is for a server; Route 53 takes aws.credentialsSecretRef");
+                   "Forbidden: applies only to server; Route 53 uses aws.credentialsSecretRef");
     }
 }
 
@@ -212,16 +212,14 @@ static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
                    TT_STR_ARG(tt_str_head(name, 128)));
     } else if (!is_in_zone(name, zone)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "name",
-                   "Invalid value: \"%.*s\": does not lie in the zone %.*s; without the dot at its "
-                   "end it would",
+                   "Invalid value: \"%.*s\": is not in zone %.*s; remove the trailing dot to make it relative",
                    TT_STR_ARG(tt_str_head(name, 128)), TT_STR_ARG(tt_str_head(zone, 128)));
     }
     /* Name servers silently ignore deletion of the apex NS set (RFC 2136, 3.4.2.3). */
     if (tt_str_eq_c(tt_json_mut_get_str(val, "type"), "NS") &&
         tt_json_mut_get_str(val, "server").len > 0 && is_apex(name, zone)) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "name",
-                   "Forbidden: a server does not let the NS records of the zone itself be "
-                   "replaced; type NS is for names that are delegated");
+                   "Forbidden: name servers do not allow replacing the NS records at the zone apex; use type NS only for delegated names");
     }
     check_values(ctx, val, path);
 }

@@ -39,7 +39,7 @@ static void replicas_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (tt_json_mut_get(val, "replicas") != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "replicas",
-                   "only Deployments and StatefulSets have some");
+                   "applies only to Deployments and StatefulSets");
     }
 }
 
@@ -59,7 +59,7 @@ static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
     {
         struct tt_str name = tt_json_mut_str_of(field);
         if (!tt_str_starts(name, TT_STR("spec."))) {
-            rule_cause(ctx, TT_ISSUE_INVALID, path, "local", "names fields as spec.replicas");
+            rule_cause(ctx, TT_ISSUE_INVALID, path, "local", "must name fields under spec, such as spec.replicas");
         } else if (tt_str_eq_c(name, "spec.replicas") && is_shared && !is_stored &&
                    tt_json_mut_get(val, "failover") != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "local",
@@ -83,11 +83,11 @@ static void placement_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (tt_json_mut_get(val, "prefer") != NULL && tt_json_mut_get(val, "count") == NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "prefer",
-                   "needs a count: without one all sites have it");
+                   "requires a count; otherwise all sites are selected");
     }
     if (yyjson_mut_arr_size(tt_json_mut_get(val, "siteNames")) > TT_PLACED_SITES_MAX) {
         rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "siteNames",
-                   "Too many: may not have more than %d: choose by labels", TT_PLACED_SITES_MAX);
+                   "Too many: must have at most %d items; select sites by label", TT_PLACED_SITES_MAX);
     }
     local_check(ctx, val, path);
     replicas_check(ctx, val, path);

@@ -1,8 +1,8 @@
 /* The hooks of the storage kinds; see model/kinds/area.h. */
 #include "model/kinds/storage/hooks.h"
 
-#define NO_HASTE "claims of tutti.dev/local wait for their first pod all the same"
-#define NO_CSI   "no CSI driver is asked for volumes yet: it is stored and has no effect"
+#define NO_HASTE "tutti.dev/local claims always wait for their first pod"
+#define NO_CSI   "CSI drivers are not supported yet: the field is stored but has no effect"
 
 static const struct tt_field_warning persistent_volume_claim_warnings[] = {
     {"spec.accessModes", "ReadWriteOncePod", TT_WARN_NO_SINGLE},

@@ -41,7 +41,7 @@ static void claim_check_update(struct rule_check *ctx, yyjson_mut_val *val, yyjs
     const struct tt_field_path spec = {.name = TT_STR("spec")};
     if (was.len > 0 && !tt_str_eq(was, tt_json_mut_get_str(val, "spec.volumeName"))) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, &spec, "volumeName",
-                   "Forbidden: the claim has the volume %.*s", TT_STR_ARG(was));
+                   "Forbidden: the claim is already bound to volume %.*s", TT_STR_ARG(was));
     }
 }
 
@@ -79,8 +79,7 @@ static void check_place(struct rule_check *ctx, yyjson_mut_val *val,
     } else if ((is_local || yyjson_obj_get(spec, "hostPath") != NULL) && is_somewhere &&
                tt_volume_node(spec).len == 0) {
         rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "nodeAffinity",
-                   "Unsupported value: it has to name one node: one term with one expression, "
-                   "kubernetes.io/hostname In [NODE]");
+                   "Unsupported value: must select exactly one node: one term with one expression, kubernetes.io/hostname In [NODE]");
     }
 }
 

@@ -37,10 +37,10 @@ static void logging_check(struct rule_check *ctx, yyjson_mut_val *val,
     yyjson_mut_val *destinations = tt_json_member(val, TT_STR("destinations"));
     size_t size = yyjson_mut_get_len(yyjson_mut_arr_get_first(destinations));
     if (yyjson_mut_arr_size(destinations) > 1) {
-        rule_cause(ctx, TT_ISSUE_INVALID, path, "destinations", "Invalid value: at most one");
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "destinations", "Invalid value: must have at most 1 item");
     } else if (yyjson_mut_arr_size(destinations) == 1 && (size == 0 || size > DESTINATION_MAX)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "destinations",
-                   "Invalid value: it has 1 to %d bytes", DESTINATION_MAX);
+                   "Invalid value: must be 1 to %d bytes long", DESTINATION_MAX);
     }
 }
 

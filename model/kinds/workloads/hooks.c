@@ -1,8 +1,8 @@
 /* The hooks of the workloads kinds; see model/kinds/area.h. */
 #include "model/kinds/workloads/hooks.h"
 
-#define NO_CHOICE  "a DaemonSet has a pod on each node that it is meant for, whoever else is there"
-#define NO_SCALING "not supported yet: nothing is measured, and replicas stay as they are"
+#define NO_CHOICE  "has no effect: a DaemonSet runs a pod on every eligible node, regardless of other pods"
+#define NO_SCALING "not supported yet: no metrics are collected and replicas are not scaled"
 
 static const struct tt_field_warning daemon_set_warnings[] = {
     {"spec.template.spec.affinity.podAffinity", NULL, NO_CHOICE},

@@ -23,9 +23,9 @@ bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_S
     if (!ready_is_observed(deployment, missing)) {
         return false;
     }
-    count(missing, updated, wanted, "of the new template");
+    count(missing, updated, wanted, "up to date");
     if (missing[0] == '\0' && present > updated) {
-        (void)snprintf(missing, TT_MISSING_SIZE, "%lld old pods have not ended yet",
+        (void)snprintf(missing, TT_MISSING_SIZE, "%lld old pods are pending termination",
                        (long long)(present - updated));
     }
     count(missing, tt_json_get_i64(deployment, "status.availableReplicas", 0), updated,
@@ -55,7 +55,7 @@ bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
     int64_t kept = tt_json_get_i64(set, "spec.updateStrategy.rollingUpdate.partition", 0);
     if (ready_is_observed(set, missing) && is_rolling(set)) {
         count(missing, tt_json_get_i64(set, "status.updatedReplicas", 0), wanted - kept,
-              "of the new template");
+              "up to date");
     }
     return missing[0] == '\0' && kinds_replicaset_is_ready(set, missing);
 }
@@ -65,7 +65,7 @@ bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
     int64_t wanted = tt_json_get_i64(set, "status.desiredNumberScheduled", 0);
     if (ready_is_observed(set, missing)) {
         count(missing, tt_json_get_i64(set, "status.updatedNumberScheduled", 0),
-              is_rolling(set) ? wanted : 0, "of the new template");
+              is_rolling(set) ? wanted : 0, "up to date");
         count(missing, tt_json_get_i64(set, "status.numberAvailable", 0), wanted, "available");
     }
     return missing[0] == '\0';

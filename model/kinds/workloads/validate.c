@@ -40,7 +40,7 @@ void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
                    rule_show(ctx, selector), tt_err_cause(&err));
     } else if (tt_label_selector_empty(parsed)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "selector",
-                   "Invalid value: {}: an empty selector would take every pod");
+                   "Invalid value: {}: an empty selector would match every pod");
     } else if (!tt_label_selector_match(parsed, labels)) {
         rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "labels",
                    "Invalid value: %s: `selector` does not match template `labels`",
@@ -186,7 +186,7 @@ static void daemon_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (more < 0 || missing < 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, &here, more < 0 ? "maxSurge" : "maxUnavailable",
-                   "Invalid value: must be a number or a percentage, and not negative");
+                   "Invalid value: must be a non-negative number or percentage");
     } else if (more > 0 && missing > 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "maxSurge",
                    "Invalid value: %s: may not be set when maxUnavailable is non-zero",
@@ -209,7 +209,7 @@ static void budget_check(struct rule_check *ctx, yyjson_mut_val *val,
         yyjson_mut_val *value = yyjson_mut_obj_get(val, names[i]);
         if (value != NULL && amount(value) < 0) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, names[i],
-                       "Invalid value: %s: must be a number or a percentage, and not negative",
+                       "Invalid value: %s: must be a non-negative number or percentage",
                        rule_show(ctx, value));
         }
     }

@@ -138,8 +138,7 @@ static void cron_check(struct rule_check *ctx, yyjson_mut_val *val,
     struct tt_cron cron;
     if (schedule.len > 0 && !tt_cron_parse(schedule, &cron)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "schedule",
-                   "Invalid value: \"%.*s\": five fields are wanted: minute, hour, day of the "
-                   "month, month and day of the week",
+                   "Invalid value: \"%.*s\": expected five fields: minute, hour, day of month, month and day of week",
                    TT_STR_ARG(tt_str_head(schedule, 128)));
     }
     check_restart(ctx, tt_json_mut_get(val, "jobTemplate.spec"), &here);

@@ -62,7 +62,7 @@ static int ensure_service(struct tt_pass *pass, struct tt_err *err)
                       TT_IN(ref.name), TT_IN("apiserver"), TT_IN("kubernetes"), TT_IN(address),
                       TT_IN("https"), TT_IN((int)PORT), TT_IN("TCP"));
     if (root == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the API's Service");
+        return TT_FAIL(err, TT_ETOOLARGE, "create the API Service: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, root);
     return tt_pass_create(pass, tt_pass_kind(pass, &ref), ref.ns, doc, err);
@@ -92,14 +92,14 @@ static int write_servers(struct tt_pass *pass, const struct tt_cluster_status *s
         yyjson_mut_val *address = TT_JSON_BUILD(doc, "{ip: %}", TT_IN(ip));
         if (!yyjson_mut_arr_append(in_slice, endpoint) ||
             !yyjson_mut_arr_append(addresses, address)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "no room for the servers' addresses");
+            return TT_FAIL(err, TT_ETOOLARGE, "list the server addresses: memory limit exceeded");
         }
     }
     yyjson_mut_val *ports = TT_JSON_BUILD(doc, "[{name: %, port: %, protocol: %}]", TT_IN("https"),
                                           TT_IN((int)port), TT_IN("TCP"));
     yyjson_mut_val *labels = yyjson_mut_obj(doc);
     if (!tt_json_put_str(doc, labels, TT_STR(SLICE_NAME), TT_STR(API_NAME))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the servers' addresses");
+        return TT_FAIL(err, TT_ETOOLARGE, "list the server addresses: memory limit exceeded");
     }
     yyjson_mut_val *root = TT_JSON_BUILD(
         doc, "{metadata: {name: %, labels: %}, addressType: %, endpoints: %, ports: %}",

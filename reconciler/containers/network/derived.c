@@ -3,7 +3,7 @@
 int write_derived(struct tt_pass *pass, const struct tt_object_ref *ref, yyjson_mut_val *root,
                   const char *const members[2], struct tt_err *err)
 {
-    static const char no_room[] = "no room for what is derived";
+    static const char no_room[] = "write derived object: memory limit exceeded";
     struct tt_view present;
     struct tt_object object;
     int r = root != NULL ? tt_pass_get(pass, ref, &present, err)

@@ -151,7 +151,7 @@ static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     plan->count++;
     return add_endpoint(plan, group, pod, is_ready)
                ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's endpoints");
+               : TT_FAIL(err, TT_ETOOLARGE, "build the Service's endpoints: memory limit exceeded");
 }
 
 /* Visits the pods whose stored text contains the selector's first pair. */
@@ -163,7 +163,7 @@ static int see_pods(struct endpoint_plan *plan, struct tt_err *err)
     const char *pair = tt_arena_printf(plan->pass->arena, "\"%s\":\"%s\"", yyjson_get_str(key),
                                        yyjson_get_str(yyjson_obj_iter_get_val(key)));
     if (pair == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's selector");
+        return TT_FAIL(err, TT_ETOOLARGE, "read the Service's selector: memory limit exceeded");
     }
     const struct tt_pass_search search = {
         .prefix = &pods, .needle = tt_str_c(pair), .each = see_pod, .ctx = plan};
@@ -259,7 +259,7 @@ static int write_endpoints(struct endpoint_plan *plan, struct tt_err *err)
             TT_JSON_BUILD(plan->doc, "{addresses: %, notReadyAddresses: %, ports: %}",
                           TT_IN(group->ready), TT_IN(group->others), TT_IN(ports_of(plan, group)));
         if (subset == NULL || !yyjson_mut_arr_append(subsets, subset)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's endpoints");
+            return TT_FAIL(err, TT_ETOOLARGE, "build the Service's endpoints: memory limit exceeded");
         }
     }
     yyjson_mut_val *root = TT_JSON_BUILD(plan->doc, "{metadata: %, subsets: %}",

@@ -122,7 +122,7 @@ static int see_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
     }
     bool ok = sides[0] != NULL && sides[1] != NULL && show_pod(plan, &pod, sides) &&
               (!pod.is_own || list_pod(plan, view, sides));
-    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's pods");
+    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "list the namespace's pods: memory limit exceeded");
 }
 
 /* ---- policies ---- */
@@ -132,7 +132,7 @@ static int see_policy(void *ctx, const struct tt_view *policy, struct tt_err *er
     struct isolation_plan *plan = ctx;
     struct entry *entry = tt_arena_alloc(plan->pass->arena, sizeof *entry);
     if (entry == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's policies");
+        return TT_FAIL(err, TT_ETOOLARGE, "resolve NetworkPolicies: memory limit exceeded");
     }
     *entry = (struct entry){.item = policy->item};
     *plan->end = entry;
@@ -169,7 +169,7 @@ static int resolve(struct isolation_plan *plan, yyjson_mut_val *policies, struct
     for (struct entry *entry = plan->first; r == TT_OK && entry != NULL; entry = entry->next) {
         yyjson_mut_val *one = network_policy_write(&entry->policy, &plan->writer);
         if (one == NULL || !yyjson_mut_arr_append(policies, one)) {
-            r = TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's policies");
+            r = TT_FAIL(err, TT_ETOOLARGE, "resolve NetworkPolicies: memory limit exceeded");
         }
     }
     return r;
@@ -182,8 +182,7 @@ static void tell_cut(struct isolation_plan *plan, struct tt_err *err)
         tt_pass_view(plan->pass, plan->first->item, &policy, err) == TT_OK) {
         tt_pass_event(
             plan->pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
-            "The NetworkPolicies of this namespace amount to more than nodes can be told: "
-            "some connections that they allow are refused");
+            "The NetworkPolicies of this namespace exceed the size limit for nodes: some connections that they allow are refused");
     }
 }
 
@@ -196,7 +195,7 @@ static int write_isolation(struct isolation_plan *plan, const struct tt_object_r
     plan->pods = doc != NULL ? yyjson_mut_arr(doc) : NULL;
     yyjson_mut_val *policies = doc != NULL ? yyjson_mut_arr(doc) : NULL;
     if (plan->pods == NULL || policies == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a namespace's policies");
+        return TT_FAIL(err, TT_ETOOLARGE, "resolve NetworkPolicies: memory limit exceeded");
     }
     bool is_too_much = plan->text_size > TEXT_MAX; /* then no pod is listed, so all are denied */
     int r = is_too_much ? TT_OK : resolve(plan, policies, err);

@@ -83,7 +83,7 @@ static int write_slice(struct mirror *mirror, yyjson_val *subset, size_t index, 
     if (list == NULL ||
         !add_addresses(mirror, list, yyjson_obj_get(subset, "addresses"), true, is_v6) ||
         !add_addresses(mirror, list, yyjson_obj_get(subset, "notReadyAddresses"), false, is_v6)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the Service's endpoints");
+        return TT_FAIL(err, TT_ETOOLARGE, "mirror the Service's endpoints: memory limit exceeded");
     }
     if (yyjson_mut_arr_size(list) > 0) {
         yyjson_val *given = yyjson_obj_get(subset, "ports");

@@ -50,7 +50,7 @@ static int read_peers(struct policy_rule *rule, yyjson_val *list, struct address
     rule->is_for_all = yyjson_arr_size(list) == 0;
     rule->peers = tt_arena_alloc(pool->arena, (yyjson_arr_size(list) + 1) * sizeof *rule->peers);
     if (rule->peers == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a policy's peers");
+        return TT_FAIL(err, TT_ETOOLARGE, "read policy peers: memory limit exceeded");
     }
     yyjson_arr_foreach(list, i, n, item)
     {
@@ -75,7 +75,7 @@ static int read_ports(struct policy_rule *rule, yyjson_val *list, struct address
     size_t size = (yyjson_arr_size(list) + 1) * sizeof *rule->ports;
     rule->ports = tt_arena_alloc(pool->arena, size);
     if (rule->ports == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a policy's ports");
+        return TT_FAIL(err, TT_ETOOLARGE, "read policy ports: memory limit exceeded");
     }
     memset(rule->ports, 0, size);
     yyjson_arr_foreach(list, i, n, item)
@@ -115,7 +115,7 @@ static int read_side(struct network_policy *policy, enum policy_side side, yyjso
     size_t size = (yyjson_arr_size(list) + 1) * sizeof *policy->rules[side];
     struct policy_rule *rules = tt_arena_alloc(pool->arena, size);
     if (rules == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a policy's rules");
+        return TT_FAIL(err, TT_ETOOLARGE, "read policy rules: memory limit exceeded");
     }
     memset(rules, 0, size);
     policy->rules[side] = rules;

@@ -129,12 +129,12 @@ static void note_mark(struct node_plan *plan, enum trouble trouble)
 {
     if (trouble == TROUBLE_NONE) {
         tt_pass_event(plan->pass, &plan->node, TT_EVENT_NORMAL, "NodeReady",
-                      "Node %.*s is heard of again", TT_STR_ARG(plan->name));
+                      "Node %.*s is ready again", TT_STR_ARG(plan->name));
     } else {
         tt_pass_event(plan->pass, &plan->node, TT_EVENT_WARNING, "NodeNotReady",
                       "Node %.*s status is now: NodeNotReady, %s", TT_STR_ARG(plan->name),
                       trouble == TROUBLE_SILENT ? "its agent stopped renewing its lease"
-                                                : "its container runtime does not answer");
+                                                : "its container runtime does not respond");
     }
 }
 
@@ -155,7 +155,7 @@ static int mark(struct node_plan *plan, enum trouble trouble, const struct tt_vi
     if (!put_taint(&object, trouble, plan->pass->now_ms) ||
         (trouble == TROUBLE_SILENT &&
          !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room to mark the node");
+        return TT_FAIL(err, TT_ETOOLARGE, "taint node: memory limit exceeded");
     }
     note_mark(plan, trouble);
     r = tt_pass_replace(plan->pass, &plan->node, &object, err);
@@ -231,7 +231,7 @@ static int evict(struct node_plan *plan, const struct tt_view *pod, struct tt_er
         return TT_OK;
     }
     if (plan->evicted == EVICT_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "more pods leave the node in the next pass");
+        return TT_FAIL(err, TT_EBUSY, "more pods will be evicted in the next pass");
     }
     if (plan->node.item == NULL) {
         plan->evicted++;
@@ -277,9 +277,7 @@ static void tell_cut_off(struct node_plan *plan, const struct nodes_count *count
     if (plan->is_cut_off && nodes_tell_cut_off(plan->self->nodes, plan->name)) {
         tt_pass_event(
             plan->pass, &plan->node, TT_EVENT_WARNING, "EvictionStopped",
-            "%zu nodes fell silent together and %zu are well: it may be the servers that "
-            "are cut off, so no pod leaves for it. Should this node not come back, delete "
-            "it (kubectl delete node %.*s), and its pods run elsewhere",
+            "%zu nodes failed together and %zu are healthy: the servers may be partitioned, so no pods are evicted. If this node will not return, delete it (kubectl delete node %.*s) to reschedule its pods",
             count->fallen, count->well, TT_STR_ARG(plan->name));
     }
 }

@@ -67,7 +67,7 @@ static int give(struct range_plan *plan, const struct tt_view *node, size_t plac
     if (list == NULL || !yyjson_mut_arr_add_strcpy(object.doc, list, text) ||
         !tt_json_set_str(object.doc, object.root, "spec.podCIDR", tt_str_c(text)) ||
         !tt_json_set(object.doc, object.root, "spec.podCIDRs", list)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the node's range of addresses");
+        return TT_FAIL(err, TT_ETOOLARGE, "set the node's podCIDR: memory limit exceeded");
     }
     return tt_pass_replace(plan->pass, node, &object, err);
 }
@@ -98,8 +98,7 @@ static void tell_full(struct range_plan *plan, const struct tt_view *node)
     char text[TT_CIDR_TEXT_SIZE];
     tt_cidr_format(plan->self->all, text);
     tt_pass_event(plan->pass, node, TT_EVENT_WARNING, "CIDRNotAvailable",
-                  "All of %s, the range of this cluster's pods, is given to nodes: no pod with a "
-                  "network of its own can run here",
+                  "The cluster's pod CIDR %s is fully allocated: only host-network pods can run on this node",
                   text);
 }
 
@@ -139,14 +138,14 @@ static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, st
     (void)key; /* there is only one key */
     plan.taken = tt_arena_alloc(pass->arena, plan.count);
     if (plan.taken == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room to look for a free range");
+        return TT_FAIL(err, TT_ETOOLARGE, "allocate a podCIDR: memory limit exceeded");
     }
     memset(plan.taken, 0, plan.count);
     int r = tt_pass_each(pass, &nodes, visit, &plan, err);
     r = r != TT_OK ? r : read_start(&plan, &start, err);
     r = r != TT_OK ? r : give_all(&plan, start, err);
     if (r == TT_OK && plan.wanting_count == GIVEN_MAX && pass->write_count > 0) {
-        return TT_FAIL(err, TT_EBUSY, "more nodes get their ranges in the next pass");
+        return TT_FAIL(err, TT_EBUSY, "more nodes will get a podCIDR in the next pass");
     }
     return r;
 }

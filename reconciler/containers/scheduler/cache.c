@@ -310,8 +310,7 @@ static void keep_bound(struct placement *placement, struct placement_pod *pod,
 {
     if (!placement_count(placement, pod, view)) {
         TT_LOG(TT_LOG_WARN, "scheduler",
-               "a pod that has a node may not keep others away: there are too many different "
-               "affinities",
+               "a bound pod's anti-affinity may not be enforced: too many distinct affinity terms are in use",
                TT_F_STR("name", pod->key));
     }
     charge(node, pod);

@@ -39,7 +39,7 @@ static int say(struct tt_pass *pass, struct claims *claims, const struct tt_view
 {
     claims->trouble = tt_arena_printf(pass->arena, "persistentvolumeclaim \"%.*s\" %s",
                                       TT_STR_ARG(claim->ref.name), what);
-    return claims->trouble != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "no room for a reason");
+    return claims->trouble != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a claim's state: memory limit exceeded");
 }
 
 static int look_at(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
@@ -52,12 +52,12 @@ static int look_at(struct tt_pass *pass, struct claims *claims, const struct tt_
     }
     for (size_t i = 0; i < pass->write_count; i++) {
         if (tt_str_eq(pass->writes[i].key, claim->item->key)) {
-            return TT_FAIL(err, TT_EBUSY, "another pod decides where its volume is");
+            return TT_FAIL(err, TT_EBUSY, "another pod in this pass selects the node of its volume");
         }
     }
     struct tt_str node = node_of(claim);
     if (node.len > 0 && claims->node.len > 0 && !tt_str_eq(node, claims->node)) {
-        return say(pass, claims, claim, "is on another node than the pod's other volumes", err);
+        return say(pass, claims, claim, "is on a different node than the pod's other volumes", err);
     }
     claims->node = node.len > 0 ? node : claims->node;
     claims->items[claims->count++] = *claim;
@@ -102,7 +102,7 @@ int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims
             ret_claims->items = tt_arena_alloc(pass->arena, n * sizeof *ret_claims->items);
         }
         r = ret_claims->items != NULL ? tt_pass_get(pass, &ref, &claim, err)
-                                      : TT_FAIL(err, TT_ETOOLARGE, "no room for claims");
+                                      : TT_FAIL(err, TT_ETOOLARGE, "read the pod's claims: memory limit exceeded");
         r = r == TT_OK ? look_at(pass, ret_claims, &claim, err) : r;
     }
     return r;
@@ -121,7 +121,7 @@ int claims_settle(struct tt_pass *pass, const struct claims *claims, struct tt_s
         }
         r = tt_pass_edit(pass, claim, &object, err);
         if (r == TT_OK && !put_mark(object.doc, "annotations", TT_VOLUME_NODE_MARK, node)) {
-            r = TT_FAIL(err, TT_ETOOLARGE, "no room for the node of a claim");
+            r = TT_FAIL(err, TT_ETOOLARGE, "set the claim's node: memory limit exceeded");
         }
         r = r == TT_OK ? tt_pass_update(pass, claim, &object, TT_PART_MAIN, err) : r;
     }

@@ -124,7 +124,7 @@ static bool same_reasons(struct tt_str a, struct tt_str b)
 static void write_lack(struct tt_buf *text, tt_i128 wanted, tt_i128 free, const char *unit)
 {
     wanted = wanted < INT64_MAX ? wanted : INT64_MAX; /* users may request any amount */
-    tt_buf_printf(text, " (asked for %lld%s, at most %lld%s free)", (long long)wanted, unit,
+    tt_buf_printf(text, " (requested %lld%s, at most %lld%s free)", (long long)wanted, unit,
                   (long long)free, unit);
 }
 
@@ -178,7 +178,7 @@ static int refuse(struct schedule_plan *plan, const struct tt_view *pod, struct 
     if (r == TT_OK && (!tt_object_set_condition(&object, &condition, plan->pass->now_ms, false) ||
                        !tt_json_set_str(object.doc, object.root, "status.nominatedNodeName",
                                         tt_str_c(nominee)))) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "no room for the condition");
+        r = TT_FAIL(err, TT_ETOOLARGE, "set the PodScheduled condition: memory limit exceeded");
     }
     if (r == TT_OK && nominee[0] == '\0') {
         (void)tt_json_remove_path(object.root, "status.nominatedNodeName"); /* omit an empty value */
@@ -205,7 +205,7 @@ static int bind(const struct schedule_plan *plan, const struct tt_view *pod,
         .type = "PodScheduled", .status = "True", .reason = "Bound", .message = TT_STR("")};
     if (!tt_json_set_str(object.doc, object.root, "spec.nodeName", tt_str_c(node->name)) ||
         !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room to bind %.*s", TT_STR_ARG(pod->ref.name));
+        return TT_FAIL(err, TT_ETOOLARGE, "bind %.*s: memory limit exceeded", TT_STR_ARG(pod->ref.name));
     }
     r = tt_pass_replace(plan->pass, pod, &object, err);
     if (r != TT_OK) {
@@ -308,7 +308,7 @@ static int send_away(const struct schedule_plan *plan, const struct placement_po
     int r = tt_pass_view(plan->pass, item, &view, err);
     r = r ? r : tt_pass_edit(plan->pass, &view, &object, err);
     if (r == TT_OK && !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "no room for the condition");
+        r = TT_FAIL(err, TT_ETOOLARGE, "set the DisruptionTarget condition: memory limit exceeded");
     }
     r = r ? r : tt_object_prepare_delete(&object, &options, &deletion, err);
     if (r == TT_OK && deletion == TT_DELETION_REMOVE) {
@@ -390,7 +390,7 @@ static int place(struct schedule_plan *plan, struct placement_pod *waiting, stru
     }
     bool is_counted = placement_count(plan->placement, waiting, &plan->pod);
     if (waiting->resident.holds.count > POD_TERMS_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "it says more of other pods than %d terms",
+        return TT_FAIL(err, TT_ETOOLARGE, "the pod has more than %d affinity and spread terms",
                        (int)POD_TERMS_MAX);
     }
     size_t writes = plan->pass->write_count;
@@ -434,11 +434,11 @@ static int place(struct schedule_plan *plan, struct placement_pod *waiting, stru
 static void set_aside(struct schedule_plan *plan, const struct placement_pod *waiting,
                       const struct tt_err *cause)
 {
-    TT_LOG(TT_LOG_WARN, "scheduler", "a pod cannot be placed until it is changed",
+    TT_LOG(TT_LOG_WARN, "scheduler", "a pod cannot be scheduled until it is changed",
            TT_F_STR("name", waiting->key), TT_F_ERR(cause));
     if (plan->pod.item != NULL) {
         tt_pass_event(plan->pass, &plan->pod, TT_EVENT_WARNING, "FailedScheduling",
-                      "The pod cannot be placed until it is changed: %s", tt_err_cause(cause));
+                      "The pod cannot be scheduled until it is changed: %s", tt_err_cause(cause));
     }
 }
 
@@ -466,7 +466,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
         }
         looked_at++;
         if (pass->write_count >= BIND_MAX) {
-            return TT_FAIL(err, TT_EBUSY, "more pods are placed in the next pass");
+            return TT_FAIL(err, TT_EBUSY, "more pods will be scheduled in the next pass");
         }
         if (looked_at * POD_JUDGEMENTS + plan.judged >= JUDGEMENTS_MAX) {
             pass->requeue_after_ms = GO_ON_MS;

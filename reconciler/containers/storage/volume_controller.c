@@ -118,7 +118,7 @@ static int see_claim(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (claim == NULL || tt_view_uid(view).len == 0) {
         return claim == NULL
                    ? TT_TOO_LARGE(err, "the volume list")
-                   : TT_FAIL(err, TT_EINVALID, "%.*s cannot be read", TT_STR_ARG(view->item->key));
+                   : TT_FAIL(err, TT_EINVALID, "cannot read %.*s", TT_STR_ARG(view->item->key));
     }
     *claim = (struct claim){.item = view->item,
                             .key = join(plan, view->ref.ns, view->ref.name),
@@ -508,8 +508,7 @@ static int write_phase(struct volume_plan *plan, const struct volume *volume, st
     bool ok = tt_json_set_str(object.doc, object.root, "status.phase", phase);
     if (ok && tt_str_eq_c(phase, "Failed")) {
         ok = tt_json_set_str(object.doc, object.root, "status.message",
-                             TT_STR("Its data was not made by tutti and is not deleted: do so, and "
-                                    "delete the PersistentVolume"));
+                             TT_STR("The volume was not provisioned by tutti, so its data is not deleted: delete the data and the PersistentVolume"));
     }
     return ok ? put(plan->pass, &view, &object, err) : TT_TOO_LARGE(err, "the volume list");
 }

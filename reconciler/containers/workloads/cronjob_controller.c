@@ -115,7 +115,7 @@ static int find_due(const struct cronjob_plan *plan, struct due *ret, struct tt_
     struct tt_zone *zone = NULL;
     int64_t now = (int64_t)(plan->pass->now_ms / 1000);
     if (!tt_cron_parse(tt_json_get_str(plan->spec, "schedule"), &cron)) {
-        return TT_FAIL(err, TT_EINVALID, "the schedule cannot be read");
+        return TT_FAIL(err, TT_EINVALID, "cannot parse the schedule");
     }
     int r = name.len > 0 ? tt_zone_read(name, &zone, err) : TT_OK;
     if (r != TT_OK) {
@@ -191,11 +191,11 @@ static int create_job(struct cronjob_plan *plan, int64_t due, struct tt_err *err
         TT_IN(tt_json_get(template, "metadata.annotations")), TT_IN(owner),
         TT_IN(yyjson_obj_get(template, "spec")));
     if (name == NULL || job == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new job");
+        return TT_FAIL(err, TT_ETOOLARGE, "create job: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, job);
     if (!put_mark(doc, "annotations", SCHEDULED, when)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new job");
+        return TT_FAIL(err, TT_ETOOLARGE, "create job: memory limit exceeded");
     }
     int r = tt_pass_create(plan->pass, kind, plan->cron.ref.ns, doc, err);
     if (r == TT_OK) {
@@ -217,7 +217,7 @@ static int find_made(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
                                       tt_str_c(name != NULL ? name : "")};
     struct tt_view job;
     if (name == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new job");
+        return TT_FAIL(err, TT_ETOOLARGE, "create job: memory limit exceeded");
     }
     int r = tt_pass_get(plan->pass, &ref, &job, err);
     if (r == TT_OK && job.item != NULL) {
@@ -265,7 +265,7 @@ static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
     }
     if (plan->job_count == JOBS_MAX) {
         tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "TooManyJobs",
-                      "Not starting job because there are %d already", JOBS_MAX);
+                      "Not starting job because %d jobs already exist", JOBS_MAX);
         return TT_OK;
     }
     r = create_job(plan, due, err);
@@ -310,7 +310,7 @@ static int write_status(struct cronjob_plan *plan, struct tt_err *err)
     ok = ok && put_time(&object, "status.lastScheduleTime", served_ms) &&
          put_time(&object, "status.lastSuccessfulTime", plan->good_ms);
     return ok ? tt_pass_update_status(plan->pass, &plan->cron, &object, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a cron job");
+              : TT_FAIL(err, TT_ETOOLARGE, "write cron job status: memory limit exceeded");
 }
 
 /* ---- the pass ---- */
@@ -350,7 +350,7 @@ static int reconcile_cron(struct tt_controller *self, struct tt_pass *pass,
     plan.spec = yyjson_obj_get(plan.cron.root, "spec");
     plan.jobs = tt_arena_alloc(pass->arena, (JOBS_MAX + 1) * sizeof *plan.jobs);
     if (plan.jobs == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the jobs of a cron job");
+        return TT_FAIL(err, TT_ETOOLARGE, "list the cron job's jobs: memory limit exceeded");
     }
     int r = tt_controller_each_owned(self, pass, &plan.cron, see_job, &plan, err);
     if (r == TT_OK) {

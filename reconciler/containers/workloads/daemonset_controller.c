@@ -212,7 +212,7 @@ static int create(struct daemonset_plan *plan, struct tt_str node, struct tt_err
         return TT_OK;
     }
     if (plan->created++ == CHANGES_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
+        return TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
     }
     yyjson_mut_doc *pod = pod_of_template(plan->pass, &plan->set, plan->template.root);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(pod);
@@ -222,7 +222,7 @@ static int create(struct daemonset_plan *plan, struct tt_str node, struct tt_err
         !tt_json_set_str(pod, root, "spec.nodeName", node) ||
         !put_mark(pod, "labels", REVISION_LABEL, plan->revisions.newest.hash) ||
         !add_tolerations(pod)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+        return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
     int r = pod_create(plan->pass, &plan->set, pod, err);
     return r == TT_EFORBIDDEN && !plan->pass->ns_is_ending ? keep_refusal(plan, err) : r;
@@ -234,7 +234,7 @@ static int end(struct daemonset_plan *plan, struct member *pod, struct tt_err *e
         return TT_OK;
     }
     if (plan->deleted++ == CHANGES_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "more deletions follow in the next pass");
+        return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
     }
     pod->is_ending = true;
     return pod_delete(plan->pass, &plan->set, pod->item, err);
@@ -438,7 +438,7 @@ static int write_status(struct daemonset_plan *plan, struct tt_err *err)
         ok = tt_json_put_i64(object.doc, status, tt_str_c(counts[i].name), counts[i].count);
     }
     return ok ? tt_pass_update_status(plan->pass, &plan->set, &object, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+              : TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
 }
 
 /* ---- the pass ---- */
@@ -460,7 +460,7 @@ static int run(const struct tt_controller *self, struct daemonset_plan *plan, st
     int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
     if (r == TT_OK && plan->moved) { /* a pass writes each key only once */
         r = tt_pass_rely(plan->pass, &plan->set, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
+        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
     }
     if (r == TT_OK) {
         r = revisions_settle(plan->pass, &plan->set, has_pods, plan, &plan->revisions, err);
@@ -490,7 +490,7 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
 {
     struct daemonset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     if (plan == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
+        return TT_FAIL(err, TT_ETOOLARGE, "reconcile DaemonSet: memory limit exceeded");
     }
     *plan = (struct daemonset_plan){.pass = pass, .set = *view};
     plan->template = (struct tt_view){.root = tt_json_get(plan->set.root, "spec.template")};

@@ -96,7 +96,7 @@ static int find_sets(struct deployment_plan *plan, struct tt_err *err)
     }
     if (r == TT_OK && plan->adopted) {
         r = tt_pass_rely(plan->pass, &plan->deployment, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the roll-out follows the adoption");
+        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rollout continues after the adoption commits");
     }
     return r;
 }
@@ -334,7 +334,7 @@ static int resize(struct deployment_plan *plan, const struct tt_view *set, int64
         !put_size(plan, object.doc, annotations) ||
         !tt_json_set(object.doc, object.root, "metadata.annotations", annotations) ||
         (is_fresh && !follow(plan, set, &object))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room to scale %.*s", TT_STR_ARG(set->ref.name));
+        return TT_FAIL(err, TT_ETOOLARGE, "scale %.*s: memory limit exceeded", TT_STR_ARG(set->ref.name));
     }
     r = tt_pass_update(plan->pass, set, &object, TT_PART_MAIN, err);
     if (r == TT_OK && replicas_now != replicas) {
@@ -551,12 +551,12 @@ static int put_revision(struct deployment_plan *plan, struct tt_object *object, 
     if (annotations == NULL) {
         annotations = yyjson_mut_obj(object->doc);
         if (!tt_json_set(object->doc, object->root, "metadata.annotations", annotations)) {
-            return TT_FAIL(err, TT_ETOOLARGE, "no room for the revision");
+            return TT_FAIL(err, TT_ETOOLARGE, "set the revision: memory limit exceeded");
         }
     }
     if (number == NULL ||
         !tt_json_put_str(object->doc, annotations, TT_STR(REVISION_LABEL), tt_str_c(number))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the revision");
+        return TT_FAIL(err, TT_ETOOLARGE, "set the revision: memory limit exceeded");
     }
     *ret_changed = true;
     return TT_OK;
@@ -576,7 +576,7 @@ static int write_status(struct deployment_plan *plan, bool collided, struct tt_e
         !tt_json_set(object.doc, object.root, "status.observedGeneration", generation) ||
         !put_counts(plan, &object, &counts, collided) || !put_conditions(plan, &object, &counts) ||
         !put_failure(plan, &object)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+        return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
     }
     bool is_new_revision = false;
     r = put_revision(plan, &object, &is_new_revision, err);

@@ -132,7 +132,7 @@ static int write_status(struct budget_plan *plan, struct tt_err *err)
                                          tt_json_copy(object.doc, leaving))) ||
         !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
         !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+        return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
     }
     return tt_pass_update_status(plan->pass, &plan->budget, &object, err);
 }
@@ -144,7 +144,7 @@ static int reconcile_budget(struct tt_controller *self, struct tt_pass *pass,
     (void)self; /* the controller has no state */
     plan.leaving = plan.doc != NULL ? yyjson_mut_obj(plan.doc) : NULL;
     if (plan.leaving == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
+        return TT_FAIL(err, TT_ETOOLARGE, "reconcile PodDisruptionBudget: memory limit exceeded");
     }
     const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = view->ref.ns};
     int r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan.budget.root, "spec.selector"),

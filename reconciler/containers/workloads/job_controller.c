@@ -62,7 +62,7 @@ static int mark(struct job_plan *plan, const struct tt_view *pod, struct tt_err 
     struct tt_object object;
     int r = tt_pass_edit(plan->pass, pod, &object, err);
     if (r == TT_OK && !put_mark(object.doc, "annotations", COUNTED, TT_STR("true"))) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "no room to mark a pod");
+        r = TT_FAIL(err, TT_ETOOLARGE, "annotate pod: memory limit exceeded");
     }
     plan->counted++;
     return r == TT_OK ? tt_pass_update(plan->pass, pod, &object, TT_PART_MAIN, err) : r;
@@ -107,7 +107,7 @@ static int count_ended(struct job_plan *plan, const struct tt_view *pod, bool is
                (verdict == JOB_COUNT && note_try(plan, pod) > tries_max)) {
         indexes_add(&plan->lost, index);
     } else if (verdict == JOB_FAIL) {
-        end(plan, "Failed", "PodFailurePolicy", "A pod failed in a way that fails the whole job");
+        end(plan, "Failed", "PodFailurePolicy", "A pod failure matched a FailJob rule of the pod failure policy");
     }
     return mark(plan, pod, err);
 }
@@ -375,7 +375,7 @@ static int create_pod(struct job_plan *plan, struct tt_err *err)
         !tt_json_set_str(pod, yyjson_mut_doc_get_root(pod), "metadata.generateName",
                          tt_str_c(prefix)) ||
         (plan->is_indexed && !number_pod(plan, pod, index))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+        return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
     return pod_create(plan->pass, &plan->job, pod, err);
 }
@@ -388,7 +388,7 @@ static int create_pods(struct job_plan *plan, int64_t count, struct tt_err *err)
     }
     for (int64_t i = 0; r == TT_OK && i < count; i++) {
         r = i < CHANGES_MAX ? create_pod(plan, err)
-                            : TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
+                            : TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
         plan->active_count += r == TT_OK;
     }
     if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* pod_create has recorded an Event */
@@ -405,7 +405,7 @@ static int delete_pods(struct job_plan *plan, size_t left, struct tt_err *err)
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && plan->active_count > left; i++) {
         if (i == CHANGES_MAX) {
-            return TT_FAIL(err, TT_EBUSY, "more deletions follow in the next pass");
+            return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
         r = pod_delete(plan->pass, &plan->job, plan->active[--plan->active_count], err);
         plan->ending++;
@@ -514,7 +514,7 @@ static int write_status(struct job_plan *plan, struct tt_err *err)
         put_indexes(&object, "failedIndexes", &plan->lost) && set_start(plan, &object) &&
         set_end(plan, &object);
     return ok ? tt_pass_update_status(plan->pass, &plan->job, &object, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status of a job");
+              : TT_FAIL(err, TT_ETOOLARGE, "write job status: memory limit exceeded");
 }
 
 /* ---- the pass ---- */
@@ -550,7 +550,7 @@ static int read_job(struct job_plan *plan, struct tt_err *err)
     plan->tries = tt_arena_alloc(arena, (size + 1) * sizeof *plan->tries);
     if (plan->tries == NULL || !indexes_init(&plan->done, arena, size) ||
         !indexes_init(&plan->lost, arena, size) || !indexes_init(&plan->busy, arena, size)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for %zu indexes", size);
+        return TT_FAIL(err, TT_ETOOLARGE, "track %zu indexes: memory limit exceeded", size);
     }
     memset(plan->tries, 0, (size + 1) * sizeof *plan->tries);
     indexes_read(&plan->done, tt_view_str(&plan->job, "status.completedIndexes"));
@@ -569,7 +569,7 @@ static bool is_others(const struct job_plan *plan)
 static int run(struct job_plan *plan, struct tt_err *err)
 {
     if (plan->moved || plan->has_more || plan->surplus > 0) { /* a pass writes each key only once */
-        return TT_FAIL(err, TT_EBUSY, "the rest follows the commit");
+        return TT_FAIL(err, TT_EBUSY, "reconciling continues after the commit");
     }
     recall(plan);
     look_at_failures(plan);
@@ -601,7 +601,7 @@ static int reconcile_job(struct tt_controller *self, struct tt_pass *pass,
     }
     int status = write_status(&plan, err);
     if (status == TT_EBUSY && plan.counted > 0) { /* the annotations must not commit without the counts */
-        return TT_FAIL(err, TT_ETOOLARGE, "the status finds no room beside the pods it counts");
+        return TT_FAIL(err, TT_ETOOLARGE, "the status and the counted pods exceed the transaction size limit");
     }
     return status != TT_OK ? status : r;
 }

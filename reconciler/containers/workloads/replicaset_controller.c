@@ -109,7 +109,7 @@ static int create_pod(struct replicaset_plan *plan, struct tt_err *err)
     if (pod == NULL || prefix == NULL ||
         !tt_json_set_str(pod, yyjson_mut_doc_get_root(pod), "metadata.generateName",
                          tt_str_c(prefix))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+        return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
     return pod_create(plan->pass, &plan->set, pod, err);
 }
@@ -146,7 +146,7 @@ static int scale(struct replicaset_plan *plan, struct tt_err *err)
     int r = TT_OK;
     for (int64_t i = 0; r == TT_OK && i < missing; i++) {
         if (i == CREATE_MAX) {
-            return TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
+            return TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
         }
         r = create_pod(plan, err);
     }
@@ -158,7 +158,7 @@ static int scale(struct replicaset_plan *plan, struct tt_err *err)
     }
     for (int64_t i = 0; r == TT_OK && i < -missing; i++) {
         if (i == DELETE_MAX) {
-            return TT_FAIL(err, TT_EBUSY, "more deletions follow in the next pass");
+            return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
         r = pod_delete(plan->pass, &plan->set, plan->pods[i].item, err);
     }
@@ -190,7 +190,7 @@ static int write_status(struct replicaset_plan *plan, struct tt_err *err)
     if (status == NULL || !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
         (has_failed && !is_told &&
          !tt_object_set_condition(&object, &failure, plan->pass->now_ms, false))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+        return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
     }
     return tt_pass_update_status(plan->pass, &plan->set, &object, err);
 }
@@ -211,7 +211,7 @@ static int read_selector(struct replicaset_plan *plan, struct tt_err *err)
     yyjson_mut_doc *doc = tt_json_new(arena);
     yyjson_mut_val *wrapped = TT_JSON_BUILD(doc, "{matchLabels: %}", TT_IN(selector));
     return wrapped != NULL ? tt_label_selector_from(arena, wrapped, &plan->selector, err)
-                           : TT_FAIL(err, TT_ETOOLARGE, "no room for the selector");
+                           : TT_FAIL(err, TT_ETOOLARGE, "read the selector: memory limit exceeded");
 }
 
 static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
@@ -225,7 +225,7 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
     }
     if (r == TT_OK && plan.moved) { /* a pass writes each key only once */
         r = tt_pass_rely(pass, &plan.set, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "scaling follows the adoption");
+        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "scaling continues after the adoption commits");
     }
     if (r == TT_OK) {
         r = scale(&plan, err);

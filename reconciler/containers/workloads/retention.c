@@ -114,7 +114,7 @@ static int give(const struct retention *retention, const struct tt_view *claim, 
         ok = ok && tt_json_set(object.doc, object.root, "metadata.ownerReferences", list);
     }
     return ok ? tt_pass_update(retention->pass, claim, &object, TT_PART_MAIN, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "no room for a claim's owner");
+              : TT_FAIL(err, TT_ETOOLARGE, "set the claim's owner: memory limit exceeded");
 }
 
 /* Reports whether a pod of this name owns the claim, so that the claim is deleted after it. */
@@ -165,7 +165,7 @@ static int see_claim(void *ctx, const struct tt_view *claim, struct tt_err *err)
         return TT_OK;
     }
     return tt_pass_is_full(retention->pass)
-               ? TT_FAIL(err, TT_EBUSY, "more claims follow in the next pass")
+               ? TT_FAIL(err, TT_EBUSY, "more claims will be updated in the next pass")
                : give(retention, claim, ref.name, owner, err);
 }
 

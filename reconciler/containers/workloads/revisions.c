@@ -81,7 +81,7 @@ static int read_template(struct look *look, struct tt_err *err)
     yyjson_doc *parsed = NULL;
     tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
     if (copy == NULL || !tt_json_put_str(doc, copy, TT_STR("$patch"), TT_STR("replace"))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a revision");
+        return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
     tt_json_mut_write(&text, TT_JSON_BUILD(doc, "{spec: {template: %}}", TT_IN(copy)));
     look->data = keep(look->pass, tt_buf_view(&text));
@@ -112,7 +112,7 @@ static int take_over(struct look *look, const struct tt_view *orphan, struct tt_
 {
     struct tt_str kind, name, uid;
     if (tt_view_controller(orphan, &kind, &name, &uid) || tt_view_is_deleting(orphan)) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "the revision %.*s is another one's",
+        return TT_FAIL(err, TT_EUNAVAILABLE, "revision %.*s has another owner or is being deleted",
                        TT_STR_ARG(orphan->ref.name));
     }
     look->found->newest.number = tt_json_get_i64(orphan->root, "revision", 0);
@@ -134,11 +134,11 @@ static int create(struct look *look, int64_t number, struct tt_err *err)
         TT_IN(tt_json_get(owner->root, "spec.template.metadata.labels")), TT_IN(reference),
         TT_IN(look->wanted), TT_IN(number));
     if (name == NULL || root == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a revision");
+        return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, root);
     if (!put_mark(doc, "labels", REVISION_LABEL, hash)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a revision");
+        return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
     look->found->newest =
         (struct revision){tt_str_c(name), hash, number, tt_json_get(look->wanted, "spec.template")};
@@ -160,7 +160,7 @@ static int renumber(struct look *look, int64_t number, struct tt_err *err)
         r = tt_pass_edit(look->pass, &view, &object, err);
     }
     if (r == TT_OK && !tt_json_put_i64(object.doc, object.root, TT_STR("revision"), number)) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "no room for a revision");
+        r = TT_FAIL(err, TT_ETOOLARGE, "update revision: memory limit exceeded");
     }
     look->found->newest.number = number;
     return r == TT_OK ? tt_pass_update(look->pass, &view, &object, TT_PART_MAIN, err) : r;

@@ -150,7 +150,7 @@ static int create_claim(const struct statefulset_plan *plan, yyjson_val *templat
     }
     ok = ok && retention_begin(&plan->retention, doc);
     int r = ok ? tt_pass_create(plan->pass, kind, plan->set.ref.ns, doc, err)
-               : TT_FAIL(err, TT_ETOOLARGE, "no room for a claim");
+               : TT_FAIL(err, TT_ETOOLARGE, "create claim: memory limit exceeded");
     if (r != TT_OK && r != TT_EBUSY) {
         tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
                       "Error creating claim %s: %s", name, tt_err_cause(err));
@@ -176,7 +176,7 @@ static int settle_claims(struct statefulset_plan *plan, struct tt_str pod_name, 
         struct tt_view claim = {.item = NULL};
         if (r == TT_OK) {
             r = name != NULL ? tt_pass_get(plan->pass, &ref, &claim, err)
-                             : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
+                             : TT_FAIL(err, TT_ETOOLARGE, "build claim name: memory limit exceeded");
         }
         if (r == TT_OK && claim.item == NULL) {
             r = create_claim(plan, template, name, err);
@@ -246,7 +246,7 @@ static int create(struct statefulset_plan *plan, int64_t number, struct tt_err *
                                  (long long)number);
     struct tt_str service = tt_view_str(&plan->set, "spec.serviceName");
     if (root == NULL || name == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+        return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
     struct tt_str text = tt_str_c(name);
     struct tt_str index = tt_str_skip(text, plan->set.ref.name.len + 1);
@@ -257,7 +257,7 @@ static int create(struct statefulset_plan *plan, int64_t number, struct tt_err *
         put_mark(pod, "labels", POD_NAME, text) && put_mark(pod, "labels", POD_INDEX, index) &&
         put_mark(pod, "labels", REVISION_LABEL, revision->name) && add_claims(plan, pod, text);
     return ok ? pod_create(plan->pass, &plan->set, pod, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "no room for a new pod");
+              : TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
 }
 
 /* Creates a pod and its claims, unless a pod that the set does not own has the name. */
@@ -271,10 +271,10 @@ static int create_if_free(struct statefulset_plan *plan, int64_t number, struct 
     struct tt_view other;
     bool has_claims = false;
     int r = name != NULL ? tt_pass_get(plan->pass, &ref, &other, err)
-                         : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
+                         : TT_FAIL(err, TT_ETOOLARGE, "build pod name: memory limit exceeded");
     if (r == TT_OK && other.item != NULL) {
         tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
-                      "create Pod %s failed: there is one of this name that is not the set's",
+                      "create Pod %s failed: a pod with this name exists and is not owned by the set",
                       name);
         plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
         return TT_OK;
@@ -315,7 +315,7 @@ static int renew_claims(struct statefulset_plan *plan, const struct member *pod,
     }
     plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
     int r = name != NULL ? settle_claims(plan, tt_str_c(name), &ready, err)
-                         : TT_FAIL(err, TT_ETOOLARGE, "no room for a name");
+                         : TT_FAIL(err, TT_ETOOLARGE, "build pod name: memory limit exceeded");
     if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event has been recorded */
         tt_err_init(err);
         return TT_OK;
@@ -329,7 +329,7 @@ static int fill(struct statefulset_plan *plan, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && !plan->waits && i < plan->pod_count; i++) {
         struct member *pod = &plan->pods[i];
         if (plan->changes == CHANGES_MAX) {
-            return TT_FAIL(err, TT_EBUSY, "more pods follow in the next pass");
+            return TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
         }
         if (pod->item == NULL) {
             plan->changes++;
@@ -368,7 +368,7 @@ static int shrink(struct statefulset_plan *plan, struct tt_err *err)
     qsort(plan->others, plan->other_count, sizeof *plan->others, last_first);
     for (size_t i = 0; r == TT_OK && !plan->waits && i < plan->other_count; i++) {
         if (plan->changes == CHANGES_MAX) {
-            return TT_FAIL(err, TT_EBUSY, "more deletions follow in the next pass");
+            return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
         if (!plan->others[i].is_ending && !has_to_stay(plan, i)) {
             r = end(plan, &plan->others[i], err);
@@ -487,7 +487,7 @@ static int write_status(struct statefulset_plan *plan, struct tt_err *err)
         ok = tt_json_put_i64(object.doc, status, tt_str_c(fields[i].name), fields[i].count);
     }
     return ok ? tt_pass_update_status(plan->pass, &plan->set, &object, err)
-              : TT_FAIL(err, TT_ETOOLARGE, "no room for the status");
+              : TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
 }
 
 /* ---- the pass ---- */
@@ -507,7 +507,7 @@ static int read_set(struct statefulset_plan *plan, struct tt_err *err)
     struct tt_arena *arena = plan->pass->arena;
     int64_t replicas = tt_view_i64(&plan->set, "spec.replicas", 1);
     if (replicas > REPLICAS_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a stateful set has at most %d pods", REPLICAS_MAX);
+        return TT_FAIL(err, TT_ETOOLARGE, "a StatefulSet may have at most %d pods", REPLICAS_MAX);
     }
     plan->pod_count = (size_t)replicas;
     plan->first = tt_view_i64(&plan->set, "spec.ordinals.start", 0);
@@ -516,7 +516,7 @@ static int read_set(struct statefulset_plan *plan, struct tt_err *err)
     plan->pods = tt_arena_alloc(arena, (plan->pod_count + 1) * sizeof *plan->pods);
     plan->others = tt_arena_alloc(arena, REPLICAS_MAX * sizeof *plan->others);
     if (plan->pods == NULL || plan->others == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for %lld pods", (long long)replicas);
+        return TT_FAIL(err, TT_ETOOLARGE, "track %lld pods: memory limit exceeded", (long long)replicas);
     }
     memset(plan->pods, 0, (plan->pod_count + 1) * sizeof *plan->pods);
     retention_init(&plan->retention, plan->pass, &plan->set);
@@ -529,7 +529,7 @@ static int run(const struct tt_controller *self, struct statefulset_plan *plan, 
     int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
     if (r == TT_OK && plan->moved) { /* a pass writes each key only once */
         r = tt_pass_rely(plan->pass, &plan->set, err);
-        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rest follows the adoption");
+        return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
     }
     if (r == TT_OK) {
         r = revisions_settle(plan->pass, &plan->set, has_pods, plan, &plan->revisions, err);
@@ -558,7 +558,7 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
 {
     struct statefulset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
     if (plan == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for a plan");
+        return TT_FAIL(err, TT_ETOOLARGE, "reconcile StatefulSet: memory limit exceeded");
     }
     *plan = (struct statefulset_plan){.pass = pass, .set = *view};
     int r = read_set(plan, err);

@@ -13,7 +13,7 @@ static int row_id(struct tt_pass *pass, const struct tt_view *about, const char 
     TT_ASSERT(uid.len > 0);
     char *id = tt_arena_printf(pass->arena, "%.*s.%s", TT_STR_ARG(uid), name);
     if (id == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the effect %s", name);
+        return TT_FAIL(err, TT_ETOOLARGE, "effect %s: memory limit exceeded", name);
     }
     *ret_id = tt_str_c(id);
     return TT_OK;

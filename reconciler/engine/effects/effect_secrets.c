@@ -36,12 +36,12 @@ int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_st
     const struct tt_item *item = tt_version_get(version, tt_buf_view(&key));
     if (!tt_item_json(config->seal, item, call->arena, &text) ||
         tt_json_read(call->arena, text, &doc, NULL) != TT_OK) {
-        return TT_FAIL(err, TT_ENOTFOUND, "there is no Secret %.*s in namespace %.*s",
+        return TT_FAIL(err, TT_ENOTFOUND, "Secret %.*s not found in namespace %.*s",
                        TT_STR_ARG(name), TT_STR_ARG(ns));
     }
     r = decode_entry(call->arena, yyjson_doc_get_root(doc), entry, ret_value);
     return r == TT_OK ? TT_OK
-                      : TT_FAIL(err, TT_ENOTFOUND, "the Secret %.*s has no entry %.*s",
+                      : TT_FAIL(err, TT_ENOTFOUND, "Secret %.*s has no key %.*s",
                                 TT_STR_ARG(name), TT_STR_ARG(entry));
 }
 
@@ -57,14 +57,14 @@ int tt_effect_seal(struct tt_effect_call *call, struct tt_str plain, struct tt_s
     TT_AUTO_BUF struct tt_buf sealed;
     tt_buf_init(&sealed, REMEMBERED_SIZE_MAX);
     if (sealer == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "the servers have no key to seal secrets with");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "the servers have no encryption key for secrets");
     }
     int r = sealer->seal(sealer, call->key, plain, &sealed, key_id, err);
     char *text = r == TT_OK && tt_buf_ok(&sealed)
                      ? tt_arena_alloc(call->arena, tt_base64_encoded_size(sealed.len) + 1)
                      : NULL;
     if (r == TT_OK && text == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "it is more than can be remembered");
+        return TT_FAIL(err, TT_ETOOLARGE, "the encrypted state exceeds the size limit");
     }
     if (r == TT_OK) {
         *ret_text = tt_str(text, tt_base64_encode(sealed.ptr, sealed.len, text));
@@ -78,7 +78,7 @@ int tt_effect_unseal(struct tt_effect_call *call, struct tt_str text, struct tt_
     char *bytes = tt_arena_alloc(call->arena, text.len + 1);
     ptrdiff_t size = bytes != NULL ? tt_base64_decode(text, bytes, text.len) : -1;
     if (size < 0) {
-        return TT_FAIL(err, TT_ECORRUPT, "what was remembered cannot be read");
+        return TT_FAIL(err, TT_ECORRUPT, "cannot decode the encrypted state");
     }
     const struct tt_item item = {
         .key = call->key,

@@ -188,7 +188,7 @@ static int put_row(struct run *run, void (*done)(struct tt_propose_op *op), stru
                                .verb = TT_STR("effect")};
     struct tt_bytes *command = NULL;
     int r = tt_buf_ok(&text) ? tt_txn_encode(&txn, &command, err)
-                             : TT_FAIL(err, TT_ETOOLARGE, "the effect's row is too large");
+                             : TT_FAIL(err, TT_ETOOLARGE, "the effect row exceeds the size limit");
     if (r != TT_OK) {
         return r;
     }
@@ -224,7 +224,7 @@ static void record(struct run *run)
     tt_sm_move(&run->sm, RECORDING);
     int r = put_row(run, recorded, &err);
     if (r != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "effects", "a result cannot be written yet", TT_F_STR("name", run->key),
+        TT_LOG(TT_LOG_WARN, "effects", "cannot write an effect's result; retrying", TT_F_STR("name", run->key),
                TT_F_ERR(&err));
         tt_sm_move(&run->sm, DELAYED);
     }
@@ -258,7 +258,7 @@ static void said(struct tt_effect_call *call, const struct tt_effect_end *how)
     TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* tt_effect_done is called once */
     bool fits = how->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
     struct tt_str message =
-        fits ? tt_str_head(how->message, MESSAGE_SIZE_MAX) : TT_STR("the answer is too large");
+        fits ? tt_str_head(how->message, MESSAGE_SIZE_MAX) : TT_STR("the result exceeds the size limit");
     char *copy = tt_arena_strndup(run->arena, message.ptr != NULL ? message.ptr : "", message.len);
     run->code = fits ? how->code : TT_ETOOLARGE;
     run->message = copy != NULL ? tt_str(copy, message.len) : TT_STR("");
@@ -434,7 +434,7 @@ static struct run *new_run(struct tt_effects *effects, const struct tt_item *ite
 /* Fails an effect whose class has no effector, so that its object does not wait forever. */
 static void refuse(struct run *run)
 {
-    char *text = tt_arena_printf(run->arena, "this server does no effects of class %.*s",
+    char *text = tt_arena_printf(run->arena, "this server has no effector for class %.*s",
                                  TT_STR_ARG(run->row.class));
     run->row.state = TT_EFFECT_DONE;
     run->row.code = TT_EINVALID;
@@ -506,7 +506,7 @@ static void scan(struct tt_effects *effects)
     int r = tt_scan_new(version, tt_buf_view(&effects->scanned), TT_STR("t/" TT_EFFECT_TABLE "0"),
                         0, &rows, NULL);
     TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
-    tt_loop_mark(effects->loop, "effects: look for open ones");
+    tt_loop_mark(effects->loop, "effects: scan");
     for (size_t i = 0; i < SCAN_STEP && tt_map_count(effects->by_key) < RUNS_MAX; i++) {
         const struct tt_item *item = tt_scan_next(rows);
         tt_buf_reset(&effects->scanned);
@@ -529,7 +529,7 @@ static void look_after(struct run *run, uint64_t now)
         cancel(run);
     } else if (is_called && run->is_cancelled && now > run->deadline_ms + CANCEL_MS) {
         run->deadline_ms = now; /* rate-limits the warning */
-        TT_LOG(TT_LOG_WARN, "effects", "a cancelled call does not end",
+        TT_LOG(TT_LOG_WARN, "effects", "a cancelled call has not ended",
                TT_F_C("class", run->lane->effector->class), TT_F_STR("name", run->key));
     } else if (state == DELAYED) {
         record(run);
@@ -722,7 +722,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
     int r = effects->loop == NULL ? TT_EINTERNAL : tt_loop_start(effects->loop, err);
     if (r != TT_OK) {
         tt_effects_free(effects);
-        return TT_WRAP(err, r, "start the effects' thread");
+        return TT_WRAP(err, r, "start the effect dispatcher");
     }
     *ret_effects = effects;
     return TT_OK;

@@ -115,7 +115,7 @@ static void begin(struct questions *questions, struct asked *asked)
     tt_list_push_back(&questions->calls, &question->link);
     if (tt_json_read(question->call.arena, part->request, &request, NULL) != TT_OK) {
         const struct tt_effect_end end = {.code = TT_ETOOLARGE,
-                                          .message = TT_STR("it is too large to be asked for")};
+                                          .message = TT_STR("the object is too large to preview")};
         said(&question->call, &end);
         return;
     }
@@ -234,7 +234,7 @@ static int keep(struct tt_forecast *forecast, const struct tt_effect_question *q
     char *request = tt_buf_ok(&text) ? tt_arena_strndup(forecast->arena, text.ptr, text.len) : NULL;
     char *key = tt_arena_strndup(forecast->arena, question->key.ptr, question->key.len);
     if (part == NULL || request == NULL || key == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the plan asks for too much");
+        return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large to preview");
     }
     *part = (struct tt_forecast_part){.key = tt_str(key, question->key.len),
                                       .request = tt_str(request, text.len)};

@@ -93,13 +93,13 @@ static void heed_records(const struct pool *pool, struct tt_condition *ready)
     const char *reason = "RecordsNotReady";
     if (are_records_behind(pool)) {
         reason = "Updating";
-        why = TT_STR("they have yet to be written");
+        why = TT_STR("not written yet");
     } else if (records->item != NULL && tt_view_condition_true(records, "Ready", NULL)) {
         return;
     } else if (records->item != NULL) {
         why = tt_json_get_str(tt_view_condition(records, "Ready"), "message");
     }
-    const char *text = tt_arena_printf(pool->pass->arena, "%.*s; its records: %.*s",
+    const char *text = tt_arena_printf(pool->pass->arena, "%.*s; DNS records: %.*s",
                                        TT_STR_ARG(ready->message), TT_STR_ARG(why));
     *ready = (struct tt_condition){"Ready", "False", reason, text != NULL ? tt_str_c(text) : why};
 }
@@ -110,14 +110,14 @@ static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
     int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
     const struct tt_view *records = &pool->records;
-    const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serve", (long long)serving,
+    const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serving", (long long)serving,
                                        (long long)replicas);
     struct tt_condition ready = {"Ready", "True", "Serving",
                                  text != NULL ? tt_str_c(text) : TT_STR("")};
     if (records->item != NULL && !pool_owns(pool, records)) {
         ready = (struct tt_condition){
             "Ready", "False", "NameConflict",
-            TT_STR("there is a DNSRecordSet of the pool's name that is not the pool's")};
+            TT_STR("a DNSRecordSet with the pool's name exists and is not owned by the pool")};
     } else if (serving < replicas || pool->count != (size_t)replicas || outdated > 0) {
         ready.status = "False";
         ready.reason = "Updating";
@@ -165,9 +165,9 @@ static void let_leave(struct pool *pool, int64_t leaving)
         }
     }
     if (member != NULL && !pool_names_others(pool, leaving)) {
-        member->message = TT_STR("the name server has yet to lead to the others only");
+        member->message = TT_STR("waiting for DNS to resolve only to the other members");
     } else if (member != NULL && pool_is_remembered(pool, member)) {
-        member->message = TT_STR("others may remember its address until the records' ttl is over");
+        member->message = TT_STR("waiting for the DNS TTL to expire: clients may have cached its address");
     } else if (member != NULL) {
         member->is.step = POOL_LEAVING;
         member->is_new_step = true;

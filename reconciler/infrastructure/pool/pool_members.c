@@ -195,7 +195,7 @@ struct tt_str pool_farewell(const struct member *member)
     if (member->backend.item != NULL) {
         return tt_str_eq_c(said(&member->backend, "reason"), "Unreachable")
                    ? said(&member->backend, "message")
-                   : TT_STR("its connections end");
+                   : TT_STR("draining connections");
     }
     return tt_str_eq_c(said(&member->server, "reason"), "DeleteFailed")
                ? said(&member->server, "message")
@@ -212,7 +212,7 @@ static struct tt_str message_of(const struct member *member)
         return said(&member->software, "message");
     case POOL_JOINING:
         if (!pool_has_ip(member)) {
-            return TT_STR("its provider does not say an IP address, which it needs to join");
+            return TT_STR("cannot join the load balancer: the provider reports no IP address");
         }
         return member->failure.len > 0 ? member->failure : said(&member->backend, "message");
     case POOL_FAILING:

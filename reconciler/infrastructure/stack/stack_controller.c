@@ -47,7 +47,7 @@ int stack_check_room(const struct stack_pass *plan, struct tt_err *err)
 {
     bool is_full =
         plan->pass->write_count + WRITES_OF_ONE > TT_PASS_WRITES_MAX || tt_pass_is_full(plan->pass);
-    return is_full ? TT_FAIL(err, TT_EBUSY, "the rest follows in the next pass") : TT_OK;
+    return is_full ? TT_FAIL(err, TT_EBUSY, "the pass is full: continuing in the next one") : TT_OK;
 }
 
 /* Only objects that have a controller own dependents that must be deleted first. */
@@ -308,7 +308,7 @@ static int plan_view(struct stack_pass *plan, struct tt_err *err)
         return forget_all(plan, err);
     }
     if (plan->view.root == NULL) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "the stack is sealed under a key that is missing");
+        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt the stack: its encryption key is missing");
     }
     plan->is_back = tt_stack_is_sent_back(plan->view.root);
     if (tt_view_is_deleting(&plan->view)) {
@@ -316,7 +316,7 @@ static int plan_view(struct stack_pass *plan, struct tt_err *err)
     }
     if (yyjson_is_true(tt_json_get(plan->view.root, "spec.suspend"))) {
         return stack_write_status(
-            plan, TT_STR("spec.suspend is true: nothing is made, changed or taken down"), err);
+            plan, TT_STR("spec.suspend is true: nothing is created, updated or deleted"), err);
     }
     int r = hold(plan, &is_changed, err);
     return r != TT_OK || is_changed ? r : plan_spec(plan, err);

@@ -54,7 +54,7 @@ static bool is_current(const struct stack_pass *plan, const struct tt_holding *h
 static int forget(struct stack_pass *plan, const struct tt_holding *holding, struct tt_err *err)
 {
     if (tt_pass_has_written(plan->pass, holding->item->key)) { /* a resource has adopted it */
-        return TT_FAIL(err, TT_EBUSY, "a row has just been written: the next pass sees the rest");
+        return TT_FAIL(err, TT_EBUSY, "an inventory row was just written: continuing in the next pass");
     }
     return tt_pass_remove_row(plan->pass, TT_STR(TT_STACK_TABLE), holding->id, err);
 }
@@ -71,7 +71,7 @@ static int release(struct stack_pass *plan, const struct tt_holding *holding,
     }
     (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
                          TT_STR(TT_STACK_MARK)); /* known to exist */
-    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Released", "%.*s %.*s stays",
+    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Released", "%.*s %.*s is retained",
                   TT_STR_ARG(holding->kind), TT_STR_ARG(holding->ref.name));
     r = tt_pass_update(plan->pass, &view, &object, TT_PART_MAIN, err);
     return r == TT_OK ? forget(plan, holding, err) : r;
@@ -88,7 +88,7 @@ static bool is_leaving_all(const struct stack_pass *plan)
 static int keep_held(struct leaving *leaving)
 {
     leaving->is_kept = true;
-    leaving->needed = TT_STR("it stays: something that stays needs it");
+    leaving->needed = TT_STR("kept: another kept resource depends on it");
     return TT_OK;
 }
 
@@ -278,12 +278,11 @@ static int take_down(struct stack_pass *plan, struct leaving *leaving, bool *ret
         return forget(plan, holding, err);
     }
     if (tt_pass_has_written(plan->pass, item->key)) {
-        return TT_FAIL(err, TT_EBUSY, "two rows are about one object: the next pass sees the rest");
+        return TT_FAIL(err, TT_EBUSY, "two inventory rows refer to one object: continuing in the next pass");
     }
     if (plan->is_awaiting) {
         leaving->is_kept = true;
-        leaving->needed = TT_STR("it stays for now: the stack around this one is not up yet with "
-                                 "its newest spec, and may still want it");
+        leaving->needed = TT_STR("kept for now: the parent stack has not finished applying its newest spec and may still need it");
         return TT_OK;
     }
     enum fate fate = fate_of(plan, holding, object);
@@ -292,8 +291,7 @@ static int take_down(struct stack_pass *plan, struct leaving *leaving, bool *ret
     }
     if (fate == KEPT) {
         leaving->is_kept = true;
-        leaving->needed = TT_STR("it, or something in it, is protected and stays: the spec in "
-                                 "force does not list it");
+        leaving->needed = TT_STR("kept: the active spec does not list it, but it or a nested resource is protected");
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;
@@ -343,7 +341,7 @@ static void tell(struct stack_pass *plan, const struct leaving *leaving)
         .ref = leaving->holding->ref,
         .step = leaving->is_kept ? STACK_READY : STACK_DELETING,
         .message = leaving->dependents > 0
-                       ? stack_say(plan, "waits for %u that need it", leaving->dependents)
+                       ? stack_say(plan, "waiting for %u dependents", leaving->dependents)
                        : leaving->needed};
 }
 

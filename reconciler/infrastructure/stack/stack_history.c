@@ -77,7 +77,7 @@ static int keep(struct stack_pass *plan, bool *ret_kept, struct tt_err *err)
               tt_json_put_i64(doc, root, TT_STR("generation"), plan->generation) &&
               tt_json_put(doc, root, TT_STR("spec"), yyjson_val_mut_copy(doc, spec));
     if (!ok) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the revision");
+        return TT_FAIL(err, TT_ETOOLARGE, "the revision exceeds the size limit");
     }
     yyjson_mut_doc_set_root(doc, root);
     return tt_pass_create(plan->pass, kind, plan->id.ns, doc, err);
@@ -199,10 +199,10 @@ int stack_judge(struct stack_pass *plan, struct tt_err *err)
     const struct stack_state *failed = plan->good > 0 ? find_failed(plan) : NULL;
     if (failed != NULL && tt_str_eq_c(tt_view_str(&plan->view, "spec.failurePolicy"), "Rollback")) {
         plan->failure = stack_say(plan, "%.*s: %s%.*s", TT_STR_ARG(failed->name),
-                                  failed->step == STACK_WAITING ? "still waits " : "",
+                                  failed->step == STACK_WAITING ? "still waiting " : "",
                                   TT_STR_ARG(failed->message));
         tt_pass_event(plan->pass, &plan->view, TT_EVENT_WARNING, "RollingBack",
-                      "generation %lld has failed, %lld is in force again: %.*s",
+                      "generation %lld failed, rolling back to %lld: %.*s",
                       (long long)plan->generation, (long long)plan->good,
                       TT_STR_ARG(plan->failure));
     }

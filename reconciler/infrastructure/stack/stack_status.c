@@ -94,7 +94,7 @@ static struct tt_condition summary(const struct stack_pass *plan)
     if (plan->failure.len > 0) {
         return (struct tt_condition){
             "Ready", "False", "RolledBack",
-            stack_say(plan, "generation %lld is in force again, for %lld has failed: %.*s",
+            stack_say(plan, "rolled back to generation %lld because %lld failed: %.*s",
                       (long long)plan->good, (long long)plan->generation,
                       TT_STR_ARG(plan->failure))};
     }
@@ -109,7 +109,7 @@ static struct tt_condition summary(const struct stack_pass *plan)
     }
     if (first == NULL) {
         return (struct tt_condition){"Ready", "True", "Synced",
-                                     TT_STR("every resource is ready and as it is wanted")};
+                                     TT_STR("all resources are ready and up to date")};
     }
     return (struct tt_condition){
         "Ready", "False", stack_step_names[first->step],

@@ -100,7 +100,7 @@ static int take_over(struct stack_pass *plan, const struct tt_part *part, unsign
     if (r == TT_OK && old != NULL) {
         r = tt_pass_remove_row(plan->pass, TT_STR(TT_STACK_TABLE), old->id, err);
     }
-    return r == TT_OK && count > 1 ? TT_FAIL(err, TT_EBUSY, "the next pass removes the other rows")
+    return r == TT_OK && count > 1 ? TT_FAIL(err, TT_EBUSY, "more inventory rows to remove: continuing in the next pass")
                                    : r;
 }
 
@@ -291,8 +291,7 @@ static int replace(struct stack_pass *plan, const struct tt_step *step, struct s
     if (r == TT_OK && plan->is_back && (holding.past & TT_HOLDING_ADOPTED)) {
         say(state, STACK_FAILED,
             stack_say(plan,
-                      "%s cannot be changed back, and the object was there before it was the "
-                      "stack's: it is not deleted for that",
+                      "%s cannot be reverted, and a rollback does not replace an adopted object",
                       step->why));
         return keep_row(plan, step, err);
     }
@@ -356,7 +355,7 @@ static int move_on(struct stack_pass *plan, const struct tt_step *step, bool *re
         return r;
     }
     say(state, STACK_REPLACING,
-        stack_say(plan, "%s%s%.*s takes its place", step->why != NULL ? step->why : "",
+        stack_say(plan, "%s%sreplacing it with %.*s", step->why != NULL ? step->why : "",
                   step->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
     tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Replacing", "%.*s: %.*s",
                   TT_STR_ARG(state->name), TT_STR_ARG(state->message));
@@ -478,14 +477,14 @@ static int see_drift(struct stack_pass *plan, const struct tt_step *step, struct
     }
     if (action == TT_DRIFT_TELL || action == TT_DRIFT_LEAVE) {
         say(state, STACK_DRIFTED,
-            is_there ? TT_STR("somebody else changed it: tuttictl drift shows what")
-                     : TT_STR("somebody else deleted it, and driftPolicy leaves it so"));
+            is_there ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
+                     : TT_STR("deleted outside the stack, and driftPolicy does not recreate it"));
         return keep_row(plan, step, err);
     }
     state->is_drifted = true;
     say(state, STACK_WAITING,
-        is_there ? TT_STR("for its turn to be put back: somebody else changed it")
-                 : TT_STR("for its turn to be put back: somebody else deleted it"));
+        is_there ? TT_STR("for a repair slot: changed outside the stack")
+                 : TT_STR("for a repair slot: deleted outside the stack"));
     return TT_OK;
 }
 

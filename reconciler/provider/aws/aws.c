@@ -129,7 +129,7 @@ void aws_done(struct aws_work *work, struct tt_str result)
 {
     const char *copy = tt_arena_strndup(work->call->arena, result.ptr, result.len);
     if (copy == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for what AWS says");
+        aws_fail(work, TT_ETOOLARGE, "the AWS result exceeds the size limit");
         return;
     }
     work->result = tt_str(copy, result.len);
@@ -224,16 +224,16 @@ static void refuse(struct aws_work *work, const struct aws_answer *answer)
     struct tt_str secret = tt_json_get_str(work->call->request, "secret.name");
     if (is_one_of(answer->error, KEYS)) {
         aws_fail(work, TT_EFORBIDDEN,
-                 "AWS does not accept the access key in the Secret %.*s: %.*s (%.*s)",
+                 "AWS rejected the access key in the Secret %.*s: %.*s (%.*s)",
                  TT_STR_ARG(secret), TT_STR_ARG(said), TT_STR_ARG(answer->error));
     } else if (is_one_of(answer->error, RIGHTS)) {
         aws_fail(work, TT_EFORBIDDEN,
-                 "the access key in the Secret %.*s may not do %s:%s: %.*s (%.*s)",
+                 "the access key in the Secret %.*s lacks permission for %s:%s: %.*s (%.*s)",
                  TT_STR_ARG(secret), work->service, work->action, TT_STR_ARG(said),
                  TT_STR_ARG(answer->error));
     } else {
         bool is_busy = answer->status >= 500 || is_one_of(answer->error, HASTE);
-        aws_fail(work, is_busy ? TT_EUNAVAILABLE : TT_EINVALID, "AWS refuses %s:%s: %.*s (%.*s)",
+        aws_fail(work, is_busy ? TT_EUNAVAILABLE : TT_EINVALID, "AWS rejected %s:%s: %.*s (%.*s)",
                  work->service, work->action, TT_STR_ARG(said), TT_STR_ARG(answer->error));
     }
 }
@@ -256,7 +256,7 @@ static void judge(struct aws_work *work, const struct tt_web_end *end)
     bool is_read =
         end->body.len == 0 || xml_read(work->tree, end->body, &answer.root, &err) == TT_OK;
     if (!is_read && !is_bad) {
-        aws_fail(work, TT_EPROTO, "AWS answers %s:%s with nonsense: %s", work->service,
+        aws_fail(work, TT_EPROTO, "invalid AWS response to %s:%s: %s", work->service,
                  work->action, tt_err_cause(&err));
         return;
     }
@@ -303,8 +303,8 @@ static void done(void *ctx, const struct tt_web_end *end)
         pause_for(work, work->losses++, work->chain);
         return;
     }
-    aws_fail(work, end->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : end->code, "no answer to %s:%s: %s",
-             work->service, work->action, end->message != NULL ? end->message : "it came too late");
+    aws_fail(work, end->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : end->code, "no response to %s:%s: %s",
+             work->service, work->action, end->message != NULL ? end->message : "timed out");
 }
 
 /* ---- requests ---- */
@@ -476,12 +476,11 @@ static int read_account(struct aws_work *work)
         return r;
     }
     if (!is_region(account->region)) {
-        return TT_FAIL(&work->err, TT_EINVALID, "this is no region of AWS");
+        return TT_FAIL(&work->err, TT_EINVALID, "invalid AWS region");
     }
     if (account->endpoint.len > 0 && !tt_egress_allows(account->endpoint, work->self->hosts)) {
         return TT_FAIL(&work->err, TT_EFORBIDDEN,
-                       "the servers may not call the endpoint https://%.*s: their option --egress "
-                       "names hosts",
+                       "the endpoint https://%.*s is not allowed: add the host to the servers' --egress option",
                        TT_STR_ARG(tt_egress_host(account->endpoint)));
     }
     return TT_OK;
@@ -527,7 +526,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
             return;
         }
     }
-    aws_fail(work, TT_EINVALID, "nobody does %.*s", TT_STR_ARG(what));
+    aws_fail(work, TT_EINVALID, "unknown operation %.*s", TT_STR_ARG(what));
 }
 
 static void cancel(struct tt_effector *base, struct tt_effect_call *call)

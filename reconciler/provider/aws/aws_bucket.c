@@ -218,7 +218,7 @@ static void look(struct aws_work *work);
 
 static void wait_for_it(struct aws_work *work)
 {
-    aws_wait(work, look, "S3 does not show the bucket yet");
+    aws_wait(work, look, "the bucket is not visible in S3 yet");
 }
 
 static void has_made(struct aws_work *work, const struct aws_answer *answer)
@@ -275,7 +275,7 @@ static void mend(struct aws_work *work, const struct xml_node *there)
     tt_buf_init(&xml, XML_SIZE_MAX);
     aspect->put(work, there, &xml);
     if (!tt_buf_ok(&xml)) {
-        aws_fail(work, TT_ETOOLARGE, "its %s are larger than allowed", aspect->name);
+        aws_fail(work, TT_ETOOLARGE, "the bucket's %s configuration exceeds the size limit", aspect->name);
         return;
     }
     rest.body = tt_buf_view(&xml);
@@ -331,7 +331,7 @@ static void begin(struct aws_work *work, bool is_look)
 {
     struct bucket *bucket = tt_arena_alloc(aws_call(work)->arena, sizeof *bucket);
     if (bucket == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for a bucket");
+        aws_fail(work, TT_ETOOLARGE, "the bucket's state exceeds the size limit");
         return;
     }
     *bucket = (struct bucket){.is_look = is_look};

@@ -166,7 +166,7 @@ static void look_at_rules(struct aws_work *work)
 static void look_again(struct aws_work *work, const struct aws_answer *answer)
 {
     (void)answer;
-    aws_wait(work, look_at_rules, "EC2 does not show the security group as it was changed");
+    aws_wait(work, look_at_rules, "the security group's change is not visible in EC2 yet");
 }
 
 /* Creates the group in `vpc`, or in the default VPC if that is empty. */
@@ -177,7 +177,7 @@ static void make(struct aws_work *work, struct tt_str in)
     const char *name = tt_arena_printf(aws_call(work)->arena, "tutti-%.*s", TT_STR_ARG(uid));
     aws_query(work, "ec2", "CreateSecurityGroup");
     aws_put(work, text_of(name), "GroupName");
-    aws_put(work, TT_STR("kept by tutti as its FirewallRules say"), "GroupDescription");
+    aws_put(work, TT_STR("managed by tutti from FirewallRules"), "GroupDescription");
     if (in.len > 0) {
         aws_put(work, in, "VpcId");
     }
@@ -238,7 +238,7 @@ static void compare(struct aws_work *work, const struct xml_node *group)
     struct aws_rules *wanted = tt_arena_alloc(arena, sizeof *wanted);
     struct aws_rules *surplus = tt_arena_alloc(arena, sizeof *surplus);
     if (is == NULL || wanted == NULL || surplus == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for the rules of a security group");
+        aws_fail(work, TT_ETOOLARGE, "the security group's rules exceed the size limit");
         return;
     }
     aws_rules_read(group, is);
@@ -248,8 +248,7 @@ static void compare(struct aws_work *work, const struct xml_node *group)
     if (wanted->is_full) {
         aws_fail(
             work, TT_EINVALID,
-            "its FirewallRules have more than %d pairs of port and network, which is more than a "
-            "security group holds",
+            "the Server's FirewallRules have more than %d pairs of port and network, which exceeds the limit of a security group",
             AWS_RULES_MAX);
         return;
     }
@@ -368,7 +367,7 @@ static void tell_found(struct aws_work *work, const struct xml_node *group)
     }
     const char *copy = tt_buf_ok(&text) ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
     if (copy == NULL || text.len == 0) {
-        aws_fail(work, TT_ETOOLARGE, "no room for the rules of a security group");
+        aws_fail(work, TT_ETOOLARGE, "the security group's rules exceed the size limit");
     } else {
         go_back(work, !has_rules && is->count == 0 ? TT_STR("null") : tt_str(copy, text.len));
     }
@@ -391,7 +390,7 @@ static void seen(struct aws_work *work, const struct aws_answer *answer)
         keeping->id = tt_str(tt_arena_strndup(aws_call(work)->arena, id.ptr, id.len), id.len);
     }
     if (keeping->id.ptr == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for a security group");
+        aws_fail(work, TT_ETOOLARGE, "the security group's state exceeds the size limit");
     } else {
         compare(work, group);
     }
@@ -402,7 +401,7 @@ static void begin(struct aws_work *work, bool is_look,
 {
     struct keeping *keeping = tt_arena_alloc(aws_call(work)->arena, sizeof *keeping);
     if (keeping == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for a security group");
+        aws_fail(work, TT_ETOOLARGE, "the security group's state exceeds the size limit");
         return;
     }
     *keeping = (struct keeping){.outer = *aws_state(work), .then = then, .is_look = is_look};

@@ -86,11 +86,11 @@ static int read_there(struct aws_work *work, const struct xml_node *set, struct 
         return TT_OK;
     }
     if (values == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "no room for the records");
+        return TT_FAIL(err, TT_ETOOLARGE, "the records exceed the size limit");
     }
     if (xml_get(set, "AliasTarget") != NULL) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "there is an alias of Route 53 under this name: remove it by hand");
+                       "a Route 53 alias record has this name: delete it manually");
     }
     there.values = values;
     there.value_count = 0;
@@ -138,9 +138,9 @@ static void has_changed(struct aws_work *work, const struct aws_answer *answer)
     } else if (tt_str_find_str(answer->message, TT_STR("but it already exists")) >= 0 ||
                tt_str_find_str(answer->message, TT_STR("but it was not found")) >= 0 ||
                tt_str_find_str(answer->message, TT_STR("do not match the current values")) >= 0) {
-        aws_fail(work, TT_ECONFLICT, "the records have changed meanwhile");
+        aws_fail(work, TT_ECONFLICT, "the records were changed concurrently");
     } else {
-        aws_fail(work, TT_EFORBIDDEN, "Route 53 refuses the records: %.*s",
+        aws_fail(work, TT_EFORBIDDEN, "Route 53 rejected the records: %.*s",
                  TT_STR_ARG(answer->message));
     }
 }
@@ -203,7 +203,7 @@ static void change(struct aws_work *work, const struct xml_node *set)
     }
     tt_buf_c(&xml, "</Changes></ChangeBatch></ChangeResourceRecordSetsRequest>");
     if (!tt_buf_ok(&xml) || !tt_buf_ok(&text)) {
-        aws_fail(work, TT_ETOOLARGE, "the records are larger than allowed");
+        aws_fail(work, TT_ETOOLARGE, "the records exceed the size limit");
         return;
     }
     const struct aws_rest rest = {.service = "route53",
@@ -237,7 +237,7 @@ static void seen(struct aws_work *work, const struct aws_answer *answer)
                record_set_fits(&records->wanted, &there, arena)) {
         aws_done(work, TT_STR("{}")); /* already absent, or an earlier attempt succeeded */
     } else if (!is_expected(work, &there)) {
-        aws_fail(work, TT_ECONFLICT, "the records have changed meanwhile");
+        aws_fail(work, TT_ECONFLICT, "the records were changed concurrently");
     } else {
         change(work, set);
     }
@@ -253,7 +253,7 @@ void aws_records(struct aws_work *work)
     tt_err_init(&err);
     tt_buf_init(&path, PATH_SIZE_MAX);
     if (records == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for the records");
+        aws_fail(work, TT_ETOOLARGE, "the records exceed the size limit");
         return;
     }
     *records = (struct records){.is_write = !tt_str_starts(what, TT_STR("look"))};

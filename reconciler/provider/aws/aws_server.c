@@ -35,7 +35,7 @@ static bool begin(struct aws_work *work, bool is_going)
 {
     struct machine *machine = tt_arena_alloc(aws_call(work)->arena, sizeof *machine);
     if (machine == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for an instance");
+        aws_fail(work, TT_ETOOLARGE, "the instance's state exceeds the size limit");
         return false;
     }
     struct tt_str known = tt_json_get_str(aws_input(work), "machine");
@@ -102,7 +102,7 @@ static void look(struct aws_work *work);
 static void look_again(struct aws_work *work, const struct aws_answer *answer)
 {
     (void)answer;
-    aws_wait(work, look, "EC2 has begun to change the instance");
+    aws_wait(work, look, "waiting for EC2 to change the instance");
 }
 
 static void act_on(struct aws_work *work, const char *action, struct tt_str id)
@@ -135,7 +135,7 @@ static bool put_user_data(struct aws_work *work)
                      ? tt_arena_alloc(aws_call(work)->arena, tt_base64_encoded_size(text.len) + 1)
                      : NULL;
     if (code == NULL) {
-        aws_fail(work, TT_EINVALID, "its authorizedKeys are more than the %d KiB that EC2 takes",
+        aws_fail(work, TT_EINVALID, "authorizedKeys exceeds EC2's user data limit of %d KiB",
                  USER_DATA_SIZE_MAX >> 10);
         return false;
     }
@@ -212,7 +212,7 @@ static void tell(struct aws_work *work, const struct aws_instance *instance)
     if (address.len == 0) {
         aws_wait(work, look, "the instance %.*s has no %s address%s", TT_STR_ARG(instance->id),
                  is_public ? "public" : "private",
-                 is_public ? ": its subnet must give it one, or leave out publicAddress" : "");
+                 is_public ? ": use a subnet that assigns one, or remove publicAddress" : "");
         return;
     }
     tt_buf_init(&text, TT_EFFECT_RESULT_SIZE_MAX);
@@ -237,7 +237,7 @@ static void replace(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
     if (machine->is_look) {
-        tell_down(work, tt_str_c(machine->dead), "is gone");
+        tell_down(work, tt_str_c(machine->dead), "no longer exists");
     } else {
         run(work);
     }
@@ -250,7 +250,7 @@ static void miss(struct aws_work *work)
     bool may_be_unseen = machine->is_new || machine->dead[0] != '\0';
     if (may_be_unseen && (machine->is_new || machine->unseen < UNSEEN_MAX)) {
         machine->unseen++;
-        aws_wait(work, look, "EC2 does not show the instance yet");
+        aws_wait(work, look, "the instance is not visible in EC2 yet");
     } else {
         replace(work);
     }
@@ -309,7 +309,7 @@ static void seen(struct aws_work *work, const struct aws_answer *answer)
         bool is_ours = machine->is_new;
         (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(there.dead.id));
         if (is_ours) {
-            aws_fail(work, TT_ETIMEOUT, "the instance %s ended as soon as it was made",
+            aws_fail(work, TT_ETIMEOUT, "the instance %s terminated immediately after launch",
                      machine->dead);
         } else {
             replace(work);
@@ -377,9 +377,9 @@ static void seen_for_delete(struct aws_work *work, const struct aws_instances *t
     if (there->count > 0) {
         act_on(work, "TerminateInstances", there->kept.id);
     } else if (there->ending > 0) {
-        aws_wait(work, look, "the instance %.*s is ending", TT_STR_ARG(there->dead.id));
+        aws_wait(work, look, "the instance %.*s is terminating", TT_STR_ARG(there->dead.id));
     } else if (there->dead.id.len == 0 && machine_of(work)->unseen++ < UNSEEN_MAX) {
-        aws_wait(work, look, "EC2 does not show the instance yet");
+        aws_wait(work, look, "the instance is not visible in EC2 yet");
     } else {
         aws_group_remove(work);
     }

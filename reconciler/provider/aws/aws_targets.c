@@ -378,7 +378,7 @@ void aws_targets(struct aws_work *work)
 {
     struct targets *targets = tt_arena_alloc(aws_call(work)->arena, sizeof *targets);
     if (targets == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "no room for the targets of a group");
+        aws_fail(work, TT_ETOOLARGE, "the target group's state exceeds the size limit");
         return;
     }
     *targets = (struct targets){

@@ -30,7 +30,7 @@ static const struct {
     {"what another home wants, too",
      "{\"metadata\":{\"annotations\":{\"" TT_PLACED_BY "\":\"spiffe://x/site/shop\"}}}", false,
      DELIVER_FOREIGN, NULL},
-    {"home's is deleted when it says so", "{\"metadata\":{" MARKED "}}", true, DELIVER_DELETE,
+    {"an object that the hub owns is deleted on request", "{\"metadata\":{" MARKED "}}", true, DELIVER_DELETE,
      NULL},
     {"but not the site's own", "{\"metadata\":{\"name\":\"c\"}}", true, DELIVER_GONE, NULL},
     {"what is gone is gone", NULL, true, DELIVER_GONE, NULL},

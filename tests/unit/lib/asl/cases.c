@@ -147,7 +147,7 @@ static void work_on(struct play *play, const struct tt_asl_task *task)
     struct tt_str outcome = tt_json_mut_get_str(plan, "outcome");
     struct tt_asl_signal signal = {.kind = TT_ASL_TASK_STARTED, .task = task->number};
     if (plan == NULL) {
-        play->trouble = "a task that nobody expected";
+        play->trouble = "an unexpected task";
         return;
     }
     signal_later(play, signal);

@@ -25,7 +25,7 @@ static const struct {
     {"valid-task-intrisic-function", "functions of CloudFormation are replaced before"},
     {"invalid-cfn-definition-substitutions", "substitutions of CloudFormation are replaced before"},
     {"test_illegal_activity_task", "a rule of express state machines"},
-    {"test_invalid_integration", "whoever runs executions knows which services there are"},
+    {"test_invalid_integration", "the executor decides which services exist"},
     {"should validate ARNs by default", "other suites want other names taken"},
 };
 

@@ -98,7 +98,7 @@ static bool server_grows(void *ctx, struct tt_str command)
 static int server_check(void *ctx, struct tt_str command, struct tt_err *err)
 {
     (void)ctx;
-    return command.ptr[0] == '?' ? TT_FAIL(err, TT_ECORRUPT, "nobody can apply it") : 0;
+    return command.ptr[0] == '?' ? TT_FAIL(err, TT_ECORRUPT, "command cannot be applied") : 0;
 }
 
 static int server_apply(void *ctx, uint64_t index, uint32_t position, struct tt_str command,

@@ -249,7 +249,7 @@ static void a_removal_is_believed_unless_a_newer_configuration_says_otherwise(vo
     assert_int_equal(state_of(follower), TT_STATE_REMOVED);
     assert_int_equal(follower->removed_index, 7);
     struct tt_propose_op write;
-    propose(follower, &write, "to nobody");
+    propose(follower, &write, "after removal");
     cluster_run(cluster, 10);
     assert_int_equal(write.code, TT_EUNAVAILABLE);
     assert_int_equal(state_of(leader), TT_STATE_LEADER);
