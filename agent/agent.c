@@ -35,7 +35,7 @@
 #include "lib/tls/pki.h"
 #include "model/kinds/core/service_range.h"
 
-enum { MAILBOX_MAX = 256, CONNECTIONS_MAX = 4, TICK_MS = 1000, TICKS_OF_MEMORY = 10, SIGNALS = 3 };
+enum { MAILBOX_MAX = 256, CONNECTIONS_MAX = 4, TICK_MS = 1000, TRIM_TICKS = 10, SIGNALS = 3 };
 
 struct agent {
     struct agent_options options;      /* copy; components borrow its strings */
@@ -143,16 +143,16 @@ static void runtime_changed(void *ctx)
     }
 }
 
-static void tell_network(struct agent *agent)
+static void configure_network(struct agent *agent)
 {
     const struct rt_network_dirs *dirs = agent->driver->ops->network_dirs(agent->driver);
     if (dirs->configuration[0] == '\0') {
         TT_LOG(TT_LOG_WARN, "agent",
                "the container runtime does not report its CNI configuration directory");
     } else if (agent->network != NULL) {
-        network_runtime_found(agent->network, dirs->plugins, dirs->configuration);
+        network_set_cni_dirs(agent->network, dirs->plugins, dirs->configuration);
     } else {
-        network_withdraw(dirs->configuration);
+        network_uninstall(dirs->configuration);
     }
 }
 
@@ -162,7 +162,7 @@ static void runtime_condition(void *ctx, bool ready, const char *reason)
     if (ready) {
         TT_LOG(TT_LOG_INFO, "agent", "the container runtime is ready",
                TT_F_C("node", agent->driver->ops->version(agent->driver)));
-        tell_network(agent);
+        configure_network(agent);
         runtime_changed(agent);
     } else {
         TT_LOG(TT_LOG_WARN, "agent", "the container runtime is not responding",
@@ -217,7 +217,7 @@ static void pods_synced(void *ctx)
     sync_pods_complete(agent->sync);
 }
 
-static void pods_trouble(void *ctx, const struct tt_err *err)
+static void pods_watch_failed(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "agent", "failed to watch the pods of this node", TT_F_ERR(err));
@@ -228,13 +228,13 @@ static void volume_changed(void *ctx, enum tt_informer_change change,
 {
     struct agent *agent = ctx;
     if (change == TT_INFORMER_DELETED) {
-        claims_volume_gone(agent->claims, object->name);
+        claims_volume_deleted(agent->claims, object->name);
     } else {
         claims_volume_changed(agent->claims, object->name, object->json);
     }
 }
 
-static void volumes_trouble(void *ctx, const struct tt_err *err)
+static void volumes_watch_failed(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "agent", "failed to watch persistent volumes", TT_F_ERR(err));
@@ -258,7 +258,7 @@ static void tick_fired(struct tt_timer *timer)
         claims_tick(agent->claims);
     }
     reload(agent);
-    if (++agent->ticks % TICKS_OF_MEMORY == 0) {
+    if (++agent->ticks % TRIM_TICKS == 0) {
         (void)malloc_trim(0); /* concurrent pod starts cause a brief memory spike */
     }
 }
@@ -298,7 +298,7 @@ static int open_pods(struct agent *agent, struct tt_err *err)
                                               .field_selector = tt_str(selector, (size_t)size),
                                               .changed = pod_changed,
                                               .synced = pods_synced,
-                                              .trouble = pods_trouble,
+                                              .on_error = pods_watch_failed,
                                               .ctx = agent};
     return tt_informer_new(&config, &agent->pods, err);
 }
@@ -309,7 +309,7 @@ static int open_volumes(struct agent *agent, struct tt_err *err)
                                               .client = agent->client,
                                               .resource = {"", "v1", "persistentvolumes"},
                                               .changed = volume_changed,
-                                              .trouble = volumes_trouble,
+                                              .on_error = volumes_watch_failed,
                                               .ctx = agent};
     return tt_informer_new(&config, &agent->volumes, err);
 }
@@ -346,7 +346,7 @@ static int open_network(struct agent *agent, struct tt_err *err)
     if (strcmp(o->pod_network, "tutti") != 0) {
         return TT_OK;
     }
-    agent->driver->name_server = TT_SERVICE_NAMES_TEXT;
+    agent->driver->name_server = TT_SERVICE_DNS_TEXT;
     return network_new(&config, &agent->network, err);
 }
 
@@ -371,7 +371,7 @@ static void open_sources(struct agent *agent)
     agent->claims = claims_new(&claims);
 }
 
-static int open_parts(struct agent *agent, struct tt_err *err)
+static int open_components(struct agent *agent, struct tt_err *err)
 {
     const struct agent_options *o = &agent->options;
     struct sync_limits limits;
@@ -452,11 +452,11 @@ static void loop_started(void *ctx)
 {
     struct agent *agent = ctx;
     open_signals(agent);
-    if (open_parts(agent, &agent->failure) != TT_OK) {
+    if (open_components(agent, &agent->failure) != TT_OK) {
         tt_loop_stop(agent->loop);
     } else {
         TT_LOG(TT_LOG_INFO, "agent", "agent started", TT_F_C("name", agent->options.name));
-        tt_service_tell("READY=1");
+        tt_service_notify("READY=1");
     }
 }
 

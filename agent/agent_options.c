@@ -130,7 +130,7 @@ static void choose_path(char *out, size_t out_size, const char *given, const cha
 
 static int read_paths(struct agent_options *o, struct tt_err *err)
 {
-    int r = tt_dir_make(o->data_dir, DIR_MODE, err);
+    int r = tt_dir_create(o->data_dir, DIR_MODE, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "--data-dir");
     }

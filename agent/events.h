@@ -30,12 +30,12 @@ void events_close(struct events *events, void (*closed)(void *ctx), void *ctx);
 
 enum events_type { EVENTS_NORMAL, EVENTS_WARNING };
 /* The subject of an Event: a pod, or one of its containers (index < container_count). */
-struct events_about {
+struct events_subject {
     const struct pod *pod; /* borrowed; NULL = record nothing */
     size_t index;          /* container index; SIZE_MAX = the whole pod */
 };
 /* Records an Event for a pod or container. Does nothing if `events` is NULL, as in tests. */
-void events_pod(struct events *events, struct events_about about, enum events_type type,
+void events_pod(struct events *events, struct events_subject subject, enum events_type type,
                 const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
 /* Records an Event for this node. `uid` is "" while the Node's UID is unknown. */
 void events_node(struct events *events, const char *uid, enum events_type type, const char *reason,

@@ -41,7 +41,7 @@ struct identity_files identity_files_of(const struct agent_options *o)
 
 /* Adds `ca` to the trusted bundle. A site's administrators are not notified when the hub rotates
  * its CA, so the new CA is trusted alongside the old one, whose servers announce it. */
-static int add_authority(const struct identity_files *files, struct tt_str ca, struct tt_err *err)
+static int add_ca(const struct identity_files *files, struct tt_str ca, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf known = {0};
     TT_AUTO_BUF struct tt_buf both = {0};
@@ -52,12 +52,12 @@ static int add_authority(const struct identity_files *files, struct tt_str ca, s
                : r;
 }
 
-static int save(const struct identity_files *files, struct tt_str answer, struct tt_str key_pem,
+static int save(const struct identity_files *files, struct tt_str response, struct tt_str key_pem,
                 bool with_ca, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_parse(arena, answer, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    int r = tt_json_parse(arena, response, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "invalid response from the server");
     }
@@ -74,7 +74,7 @@ static int save(const struct identity_files *files, struct tt_str answer, struct
     if (r == TT_OK && with_ca) {
         r = tt_file_write_atomic(files->ca_path, ca, CERT_MODE, err);
     } else if (r == TT_OK && files->role == TT_IDENTITY_SITE) {
-        r = add_authority(files, ca, err);
+        r = add_ca(files, ca, err);
     }
     if (r == TT_OK) {
         r = tt_file_write_atomic(files->key_path, key_pem, KEY_MODE, err);
@@ -97,7 +97,7 @@ static void write_body(struct tt_buf *body, const char *token, const char *name,
 
 /* ---- joining ---- */
 
-static int ask(const struct agent_options *o, struct tt_tls_context *tls, struct tt_str body,
+static int send_join_request(const struct agent_options *o, struct tt_tls_context *tls, struct tt_str body,
                struct tt_api_result *ret_result, struct tt_err *err)
 {
     struct tt_kubeconfig servers = {.endpoint_count = o->endpoint_count};
@@ -130,7 +130,7 @@ static int join_with(const struct agent_options *o, const struct tt_join_token *
     }
     if (r == TT_OK) {
         write_body(&body, text, o->name, tt_buf_view(&csr));
-        r = ask(o, tls, tt_buf_view(&body), &result, err);
+        r = send_join_request(o, tls, tt_buf_view(&body), &result, err);
     }
     if (r == TT_OK) {
         const struct identity_files files = identity_files_of(o);
@@ -171,18 +171,18 @@ static int join_by_file(const struct agent_options *o, struct tt_err *err)
 static uint64_t read_cert(const char *path, struct tt_pki_info *ret_info)
 {
     TT_AUTO_BUF struct tt_buf pem = {0};
-    bool is_there = tt_path_exists(path) &&
+    bool is_readable = tt_path_exists(path) &&
                     tt_file_read(path, TT_PKI_PEM_SIZE_MAX, &pem, NULL) == TT_OK &&
                     tt_pki_cert_info(tt_buf_view(&pem), ret_info, NULL) == TT_OK;
-    return is_there ? ret_info->not_after_ms : 0;
+    return is_readable ? ret_info->not_after_ms : 0;
 }
 
 int identity_join(const struct agent_options *options, struct tt_err *err)
 {
     struct tt_pki_info info;
-    uint64_t ends_ms = read_cert(options->cert_path, &info);
-    bool has_ended = ends_ms > 0 && ends_ms <= tt_clock_wall_ms(tt_clock_real());
-    if (options->token_file == NULL || (tt_path_exists(options->cert_path) && !has_ended)) {
+    uint64_t expires_ms = read_cert(options->cert_path, &info);
+    bool has_expired = expires_ms > 0 && expires_ms <= tt_clock_wall_ms(tt_clock_real());
+    if (options->token_file == NULL || (tt_path_exists(options->cert_path) && !has_expired)) {
         return TT_OK;
     }
     struct tt_err cause;
@@ -195,7 +195,7 @@ int identity_join(const struct agent_options *options, struct tt_err *err)
         TT_LOG(TT_LOG_INFO, "agent", "joined the cluster", TT_F_C("name", options->name));
         return TT_OK;
     }
-    if (has_ended) {
+    if (has_expired) {
         TT_LOG(
             TT_LOG_ERROR, "agent",
             "the certificate has expired and --token-file failed to obtain a new one: the pods of this node are left unchanged; write a new token to that file and restart",
@@ -215,10 +215,10 @@ void identity_replaced(struct identity *identity)
     struct tt_pki_info info;
     identity->renew_at_ms = 0;
     identity->next_try_ms = 0;
-    identity->ends_ms = read_cert(identity->files->cert_path, &info);
-    if (identity->ends_ms > 0) {
+    identity->expires_ms = read_cert(identity->files->cert_path, &info);
+    if (identity->expires_ms > 0) {
         identity->renew_at_ms = tt_pki_renew_at_ms(&info.identity);
-        identity->retry_ms = tt_pki_look_every_ms(&info.identity);
+        identity->retry_ms = tt_pki_check_interval_ms(&info.identity);
     }
 }
 
@@ -236,7 +236,7 @@ void identity_fini(struct identity *identity)
 }
 
 /* Logs how to rejoin. `why` starts the message, e.g. "this certificate is revoked". */
-static void say_join_again(const struct identity *identity, const char *why)
+static void log_rejoin_required(const struct identity *identity, const char *why)
 {
     const struct identity_files *files = identity->files;
     TT_AUTO_FREE char *text = NULL;
@@ -253,7 +253,7 @@ static void say_join_again(const struct identity *identity, const char *why)
     TT_LOG(TT_LOG_ERROR, "agent", text);
 }
 
-static void say_not_renewed(struct identity *identity, const struct tt_err *err)
+static void log_renewal_failed(struct identity *identity, const struct tt_err *err)
 {
     char text[160];
     char end[TT_TIME_TEXT_SIZE];
@@ -262,32 +262,32 @@ static void say_not_renewed(struct identity *identity, const struct tt_err *err)
                       strstr(tt_err_cause(err), "alert certificate revoked") != NULL;
     if (is_revoked) {
         identity->next_try_ms += REMIND_MS;
-        say_join_again(identity, "this certificate is revoked");
+        log_rejoin_required(identity, "this certificate is revoked");
         return;
     }
-    (void)tt_time_format(identity->ends_ms, end);
+    (void)tt_time_format(identity->expires_ms, end);
     (void)snprintf(text, sizeof text,
                    "failed to renew the certificate, which is valid until %s; will retry",
                    end);
     TT_LOG(TT_LOG_WARN, "agent", text, TT_F_ERR(err));
 }
 
-static void renewed(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void renewed(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct identity *identity = ctx;
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     (void)status; /* err has more detail */
     identity->is_renewing = false;
-    if (err == NULL && save(identity->files, answer, tt_buf_view(&identity->key), false, &own)) {
-        err = &own;
+    if (err == NULL && save(identity->files, response, tt_buf_view(&identity->key), false, &local_err)) {
+        err = &local_err;
     }
     tt_pki_buf_wipe(&identity->key);
     if (err == NULL) {
         TT_LOG(TT_LOG_INFO, "agent", "the certificate was renewed");
         identity_replaced(identity);
     } else if (err->code != TT_ECANCELED) {
-        say_not_renewed(identity, err);
+        log_renewal_failed(identity, err);
     }
 }
 
@@ -313,7 +313,7 @@ static void renew(struct identity *identity)
         identity->is_renewing = true;
     } else {
         tt_pki_buf_wipe(&identity->key);
-        say_not_renewed(identity, &err);
+        log_renewal_failed(identity, &err);
     }
 }
 
@@ -323,14 +323,14 @@ void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms
         mono_ms < identity->next_try_ms) {
         return;
     }
-    if (wall_ms >= identity->ends_ms) {
+    if (wall_ms >= identity->expires_ms) {
         char why[96];
         char end[TT_TIME_TEXT_SIZE];
-        (void)tt_time_format(identity->ends_ms, end);
+        (void)tt_time_format(identity->expires_ms, end);
         (void)snprintf(why, sizeof why, "%s certificate expired at %s",
                        identity->files->role == TT_IDENTITY_AGENT ? "this node's" : "the", end);
         identity->next_try_ms = mono_ms + REMIND_MS;
-        say_join_again(identity, why);
+        log_rejoin_required(identity, why);
         return;
     }
     identity->next_try_ms = mono_ms + identity->retry_ms;

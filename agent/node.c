@@ -274,21 +274,21 @@ static void free_when_done(struct node *node)
     }
 }
 
-static bool send_request(struct node *node, const struct request *request, const char *what)
+static bool send_request(struct node *node, const struct request *request, const char *failure_message)
 {
     struct tt_err err;
     tt_err_init(&err);
     if (request_send(node->config.client, request, &err) == TT_OK) {
         return true;
     }
-    TT_LOG(TT_LOG_WARN, "node", what, TT_F_ERR(&err));
+    TT_LOG(TT_LOG_WARN, "node", failure_message, TT_F_ERR(&err));
     return false;
 }
 
-static void created(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void created(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct node *node = ctx;
-    (void)answer; /* the watch delivers the object */
+    (void)response; /* the watch delivers the object */
     node->is_creating = false;
     if (err == NULL || status == 409) {
         node->is_present = true;
@@ -314,10 +314,10 @@ static void create(struct node *node)
     node->is_creating = send_request(node, &request, "failed to register the node");
 }
 
-static void status_written(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void status_written(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct node *node = ctx;
-    (void)answer; /* the watch delivers the object */
+    (void)response; /* the watch delivers the object */
     node->is_writing = false;
     if (err != NULL && !node->is_closing) {
         node->is_stale = true;
@@ -327,7 +327,7 @@ static void status_written(void *ctx, int status, struct tt_str answer, const st
     free_when_done(node);
 }
 
-static void write_now(struct node *node)
+static void send_status(struct node *node)
 {
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, TEXT_MAX);
@@ -347,29 +347,29 @@ static void write_now(struct node *node)
     }
 }
 
-static void renewed(void *ctx, int status, struct tt_str answer, const struct tt_err *err);
+static void renewed(void *ctx, int status, struct tt_str response, const struct tt_err *err);
 
-static void send_lease(struct node *node, bool create_it)
+static void send_lease(struct node *node, bool is_create)
 {
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, TEXT_MAX);
-    write_lease(node, &body, create_it);
-    const struct request request = {.method = create_it ? "POST" : "PATCH",
+    write_lease(node, &body, is_create);
+    const struct request request = {.method = is_create ? "POST" : "PATCH",
                                     .resource = &request_leases,
                                     .namespace = TT_STR(LEASE_NAMESPACE),
-                                    .name = create_it ? TT_STR_NONE : tt_str_c(node->config.name),
+                                    .name = is_create ? TT_STR_NONE : tt_str_c(node->config.name),
                                     .body = tt_buf_view(&body),
-                                    .content_type = create_it ? NULL : REQUEST_MERGE_PATCH,
+                                    .content_type = is_create ? NULL : REQUEST_MERGE_PATCH,
                                     .timeout_ms = RENEW_TIMEOUT_MS,
                                     .done = renewed,
                                     .ctx = node};
     node->is_renewing = send_request(node, &request, "failed to renew the node lease");
 }
 
-static void renewed(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void renewed(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct node *node = ctx;
-    (void)answer; /* unused */
+    (void)response; /* unused */
     node->is_renewing = false;
     if (err != NULL && status == 404 && !node->is_closing) {
         send_lease(node, true);
@@ -381,17 +381,17 @@ static void renewed(void *ctx, int status, struct tt_str answer, const struct tt
 
 /* ---- watch and tick ---- */
 
-static bool says_ready(yyjson_val *object, bool wanted)
+static bool ready_condition_is(yyjson_val *object, bool expected)
 {
-    return tt_condition_with_status(object, "Ready", wanted ? "True" : "False") != NULL;
+    return tt_condition_with_status(object, "Ready", expected ? "True" : "False") != NULL;
 }
 
 /* Reports whether the stored Ready condition and agent port are correct. Servers locate the agent
  * through this port, and other clients can overwrite it: a patch generated from Kubernetes' own
  * types includes every endpoint, with port 0. */
-static bool says_what_is(const struct node *node, yyjson_val *object)
+static bool is_status_current(const struct node *node, yyjson_val *object)
 {
-    return says_ready(object, node->runtime_ready) &&
+    return ready_condition_is(object, node->runtime_ready) &&
            tt_json_get_i64(object, "status.daemonEndpoints.kubeletEndpoint.Port", 0) ==
                node->config.port;
 }
@@ -413,7 +413,7 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     TT_AUTO(tt_arena) arena = tt_arena_new(8 << 10, 8 << 20);
     yyjson_doc *doc = NULL;
     if (tt_json_read(arena, object->json, &doc, NULL) == TT_OK &&
-        !says_what_is(node, yyjson_doc_get_root(doc))) {
+        !is_status_current(node, yyjson_doc_get_root(doc))) {
         node->is_stale = true;
     }
 }
@@ -434,7 +434,7 @@ static void tick_fired(struct tt_timer *timer)
             create(node);
         }
     } else if (!node->is_writing && (node->is_stale || now - node->written_ms >= STATUS_EVERY_MS)) {
-        write_now(node);
+        send_status(node);
     }
     if (!node->is_renewing && (node->renewed_ms == 0 || now - node->renewed_ms >= RENEW_MS)) {
         node->renewed_ms = now;
@@ -459,7 +459,7 @@ void node_runtime_condition(struct node *node, bool ready, const char *reason, c
     (void)snprintf(node->runtime_version, sizeof node->runtime_version, "%s", version);
     node->is_stale = true;
     if (node->is_present && !node->is_writing) {
-        write_now(node);
+        send_status(node);
     }
 }
 

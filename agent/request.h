@@ -25,7 +25,7 @@ struct request {
     const char *accept;                     /* NULL = JSON */
     uint64_t timeout_ms;                    /* total over all attempts; 0 = 10 s */
     /* Called on completion. `status` is the HTTP status, or 0 if there was no response. */
-    void (*done)(void *ctx, int status, struct tt_str answer, const struct tt_err *err);
+    void (*done)(void *ctx, int status, struct tt_str response, const struct tt_err *err);
     void *ctx;
 };
 extern const struct tt_api_resource request_pods, request_nodes, request_leases, request_events;

@@ -20,7 +20,7 @@
 #include "lib/json/json.h"
 
 enum {
-    ASK_MS = 2000,
+    POLL_MS = 2000,
     LIST_SIZE_MAX = 16 << 20,
     ARENA_CHUNK = 64 << 10,
     ARENA_MAX = 256 << 20, /* fits the largest list once parsed */
@@ -83,7 +83,7 @@ static int read_list(struct tt_arena *arena, yyjson_val *root, struct list *list
 }
 
 /* Applies a response or the stored file. Sets *ret_changed if it contained a list. */
-static int take_over(struct revoked *revoked, struct tt_str text, bool *ret_changed,
+static int apply_list(struct revoked *revoked, struct tt_str text, bool *ret_changed,
                      struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -123,28 +123,28 @@ static void file_path(const char *root, char out[PATH_SIZE])
     TT_ASSERT(size > 0 && size < PATH_SIZE); /* root has at most 399 characters */
 }
 
-static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void poll_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct revoked *revoked = ctx;
-    struct tt_err own;
+    struct tt_err local_err;
     char path[PATH_SIZE];
     bool changed = false;
     (void)status; /* err has more detail */
-    tt_err_init(&own);
-    revoked->is_asking = false;
-    if (err == NULL && take_over(revoked, answer, &changed, &own) != TT_OK) {
-        err = &own;
+    tt_err_init(&local_err);
+    revoked->is_polling = false;
+    if (err == NULL && apply_list(revoked, response, &changed, &local_err) != TT_OK) {
+        err = &local_err;
     }
     file_path(revoked->root, path);
-    if (err == NULL && changed && tt_file_write_atomic(path, answer, FILE_MODE, &own) != TT_OK) {
-        err = &own;
+    if (err == NULL && changed && tt_file_write_atomic(path, response, FILE_MODE, &local_err) != TT_OK) {
+        err = &local_err;
     }
-    if (err != NULL && err->code != TT_ECANCELED && !revoked->is_silent) {
+    if (err != NULL && err->code != TT_ECANCELED && !revoked->is_failure_logged) {
         TT_LOG(TT_LOG_WARN, "agent",
                "failed to fetch the revocation list: the last known list remains in effect, and this node's port does not enforce new revocations",
                TT_F_ERR(err));
     }
-    revoked->is_silent = err != NULL;
+    revoked->is_failure_logged = err != NULL;
 }
 
 void revoked_joined(const char *root, const char *store_id)
@@ -181,7 +181,7 @@ void revoked_init(struct revoked *revoked, struct tt_api_client *client,
     }
     int r = tt_file_read(path, LIST_SIZE_MAX, &text, &err);
     if (r == TT_OK) {
-        r = take_over(revoked, tt_buf_view(&text), &changed, &err);
+        r = apply_list(revoked, tt_buf_view(&text), &changed, &err);
     }
     if (r != TT_OK) {
         TT_LOG(TT_LOG_WARN, "agent",
@@ -194,11 +194,11 @@ void revoked_tick(struct revoked *revoked, uint64_t mono_ms)
 {
     char path[128];
     struct tt_err err;
-    if (revoked->is_asking || mono_ms < revoked->next_ms) {
+    if (revoked->is_polling || mono_ms < revoked->next_ms) {
         return;
     }
     tt_err_init(&err);
-    revoked->next_ms = mono_ms + ASK_MS;
+    revoked->next_ms = mono_ms + POLL_MS;
     int size = snprintf(path, sizeof path, "/tutti/v1/certificates/revoked");
     if (revoked->revision > 0) {
         size =
@@ -206,9 +206,9 @@ void revoked_tick(struct revoked *revoked, uint64_t mono_ms)
                      revoked->revision);
     }
     const struct request request = {
-        .method = "GET", .path = tt_str(path, (size_t)size), .done = told, .ctx = revoked};
-    revoked->is_asking = request_send(revoked->client, &request, &err) == TT_OK;
-    if (!revoked->is_asking) {
+        .method = "GET", .path = tt_str(path, (size_t)size), .done = poll_done, .ctx = revoked};
+    revoked->is_polling = request_send(revoked->client, &request, &err) == TT_OK;
+    if (!revoked->is_polling) {
         TT_LOG(TT_LOG_WARN, "agent", "failed to request the revocation list", TT_F_ERR(&err));
     }
 }

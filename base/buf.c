@@ -94,20 +94,20 @@ void tt_buf_printf(struct tt_buf *buf, const char *fmt, ...)
 
 void tt_buf_vprintf(struct tt_buf *buf, const char *fmt, va_list args)
 {
-    va_list again;
-    va_copy(again, args);
-    size_t room = buf->ptr ? buf->cap - buf->len + 1 : 0;
-    int len = vsnprintf(room > 0 ? buf->ptr + buf->len : NULL, room, fmt, args);
+    va_list args_copy;
+    va_copy(args_copy, args);
+    size_t available = buf->ptr ? buf->cap - buf->len + 1 : 0;
+    int len = vsnprintf(available > 0 ? buf->ptr + buf->len : NULL, available, fmt, args);
     TT_ASSERT(len >= 0);
-    if (buf->failed || (size_t)len >= room) {
+    if (buf->failed || (size_t)len >= available) {
         /* The text did not fit: discard the truncated output, grow the buffer and format again. */
         if (buf->ptr) {
             buf->ptr[buf->len] = '\0';
         }
         char *to = tt_buf_reserve(buf, (size_t)len);
-        len = to ? vsnprintf(to, (size_t)len + 1, fmt, again) : 0;
+        len = to ? vsnprintf(to, (size_t)len + 1, fmt, args_copy) : 0;
     }
-    va_end(again);
+    va_end(args_copy);
     buf->len += (size_t)len;
 }
 

@@ -189,7 +189,7 @@ ptrdiff_t tt_base64url_decode(struct tt_str text, void *out, size_t out_size)
 }
 
 /* Returns the sequence length that a lead byte encodes, or 0 for a continuation or invalid byte. */
-static size_t utf8_announced(uint8_t first)
+static size_t utf8_lead_length(uint8_t first)
 {
     if (first < 0x80) {
         return 1;
@@ -215,7 +215,7 @@ static bool utf8_second_fits(uint8_t first, uint8_t second)
 size_t tt_utf8_sequence(struct tt_str s)
 {
     uint8_t first = s.len > 0 ? (uint8_t)s.ptr[0] : 0xff;
-    size_t count = utf8_announced(first);
+    size_t count = utf8_lead_length(first);
     if (count <= 1 || s.len < count || !utf8_second_fits(first, (uint8_t)s.ptr[1])) {
         return count == 1 ? 1 : 0;
     }

@@ -36,7 +36,7 @@ struct tt_cold_extent {
     struct tt_cold_extent *next; /* in cold->dead */
     char *bytes;                 /* mapping of EXTENT_SIZE bytes */
     size_t used;                 /* bytes; constant once the extent is full */
-    atomic_uint uses;            /* one per value, plus one until it is written */
+    atomic_uint ref_count;            /* one per value, plus one until it is written */
     bool is_written;             /* file-backed; worker only */
     size_t slot;                 /* position in the file */
 };
@@ -45,28 +45,28 @@ struct tt_cold {
     struct tt_pool *pool;           /* retained */
     struct tt_pace *pace;           /* retained; NULL: unthrottled */
     char *path;                     /* owned; the file's path until it is unlinked */
-    uint64_t disk_spare;            /* bytes */
+    uint64_t disk_reserve;            /* bytes */
     struct tt_cold_extent *open;    /* used only by tt_cold_put; NULL: none yet */
     atomic_uint_least64_t retry_ms; /* monotonic time of the next retry; 0: disk is healthy */
     atomic_uint_least64_t size;     /* bytes in the file */
     pthread_mutex_t lock;           /* guards the members through `ref_count` */
     struct tt_work work;            /* in the pool while is_scheduled */
-    bool is_out;                    /* the work item is queued or running */
+    bool is_scheduled;                    /* the work item is queued or running */
     bool is_closed;                 /* after tt_cold_free: dead extents are freed inline */
     bool is_trimming;               /* a trim was requested */
     struct tt_list full;            /* extents waiting to be written, oldest first */
     size_t full_count;
     struct tt_cold_extent *dead;    /* to be freed by the worker */
-    size_t holders;                 /* one per extent, plus one for the owner */
+    size_t ref_count;                 /* one per extent, plus one for the owner */
     /* Used only by the worker: */
     int fd;                                  /* -1: the file does not exist yet */
-    bool is_ending;                          /* the server is stopping; no more writes */
+    bool is_stopping;                          /* the server is stopping; no more writes */
     struct tt_list written;                  /* list of extents */
     uint64_t slots[EXTENTS_MAX / SLOT_BITS]; /* bitmap of used file slots */
 };
 
 /* The tasks for one iteration of the worker. */
-struct turn {
+struct tasks {
     struct tt_cold_extent *dead; /* NULL: none */
     struct tt_cold_extent *full; /* NULL: none */
     bool is_behind;              /* the backlog exceeds BEHIND_MAX */
@@ -78,10 +78,10 @@ static uint64_t now_ms(void)
     return tt_clock_ms(tt_clock_real());
 }
 
-static void leave(struct tt_cold *cold)
+static void cold_unref(struct tt_cold *cold)
 {
     pthread_mutex_lock(&cold->lock);
-    bool is_last = --cold->holders == 0;
+    bool is_last = --cold->ref_count == 0;
     pthread_mutex_unlock(&cold->lock);
     if (is_last) {
         (void)pthread_mutex_destroy(&cold->lock); /* fails only if locked */
@@ -96,14 +96,14 @@ static void extent_free(struct tt_cold_extent *extent)
     int r = munmap(extent->bytes, EXTENT_SIZE);
     TT_ASSERT(r == 0);
     tt_free(extent);
-    leave(cold);
+    cold_unref(cold);
 }
 
 /* Schedules the worker. If the pool is full, the next call retries. */
 static void wake(struct tt_cold *cold)
 {
     pthread_mutex_lock(&cold->lock);
-    cold->is_out = cold->is_out || tt_pool_submit(cold->pool, &cold->work) == TT_OK;
+    cold->is_scheduled = cold->is_scheduled || tt_pool_submit(cold->pool, &cold->work) == TT_OK;
     pthread_mutex_unlock(&cold->lock);
 }
 
@@ -125,18 +125,18 @@ static int open_file(struct tt_cold *cold, struct tt_err *err)
 
 /* Checks that the file would leave at least its own size free on the disk. Snapshots contain the
  * same data, and a server keeps up to three while it writes or receives the next one. */
-static int check_room(const struct tt_cold *cold, struct tt_err *err)
+static int check_disk_space(const struct tt_cold *cold, struct tt_err *err)
 {
     struct statvfs fs;
     if (fstatvfs(cold->fd, &fs) != 0) {
         return TT_FAIL_ERRNO(err, errno, "get the free disk space for %s", cold->path);
     }
-    uint64_t room = (uint64_t)fs.f_bavail * fs.f_frsize;
+    uint64_t available = (uint64_t)fs.f_bavail * fs.f_frsize;
     uint64_t size = atomic_load(&cold->size);
-    return room < EXTENT_SIZE + size || room - EXTENT_SIZE - size < cold->disk_spare
+    return available < EXTENT_SIZE + size || available - EXTENT_SIZE - size < cold->disk_reserve
                ? TT_FAIL(err, TT_ENOSPACE, "%s uses %llu MiB and its disk has only %llu MiB free",
                          cold->path, (unsigned long long)(size >> 20),
-                         (unsigned long long)(room >> 20))
+                         (unsigned long long)(available >> 20))
                : TT_OK;
 }
 
@@ -154,7 +154,7 @@ static size_t take_slot(struct tt_cold *cold)
 }
 
 /* Frees a file slot and punches a hole. Without hole support, a later extent reuses the space. */
-static void give_slot(struct tt_cold *cold, size_t slot)
+static void release_slot(struct tt_cold *cold, size_t slot)
 {
     TT_IGNORE(fallocate(cold->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                         (off_t)(slot * EXTENT_SIZE), EXTENT_SIZE));
@@ -187,17 +187,17 @@ static int write_bytes(const struct tt_cold *cold, const struct tt_cold_extent *
 static int map_bytes(const struct tt_cold *cold, const struct tt_cold_extent *extent, off_t at,
                      struct tt_err *err)
 {
-    void *there = mmap(NULL, EXTENT_SIZE, PROT_READ, MAP_SHARED, cold->fd, at);
-    if (there == MAP_FAILED) {
+    void *mapping = mmap(NULL, EXTENT_SIZE, PROT_READ, MAP_SHARED, cold->fd, at);
+    if (mapping == MAP_FAILED) {
         return TT_FAIL_ERRNO(err, errno, "map %s", cold->path);
     }
-    if (mremap(there, EXTENT_SIZE, EXTENT_SIZE, MREMAP_MAYMOVE | MREMAP_FIXED, extent->bytes) ==
+    if (mremap(mapping, EXTENT_SIZE, EXTENT_SIZE, MREMAP_MAYMOVE | MREMAP_FIXED, extent->bytes) ==
         MAP_FAILED) {
-        int why = errno;
-        (void)munmap(there, EXTENT_SIZE); /* the mapping was just created */
+        int saved_errno = errno;
+        (void)munmap(mapping, EXTENT_SIZE); /* the mapping was just created */
         int r = msync(extent->bytes, EXTENT_SIZE, MS_ASYNC);
         TT_ASSERT(r == 0); /* the original mapping must still exist */
-        return TT_FAIL_ERRNO(err, why, "map %s", cold->path);
+        return TT_FAIL_ERRNO(err, saved_errno, "map %s", cold->path);
     }
     return TT_OK;
 }
@@ -205,7 +205,7 @@ static int map_bytes(const struct tt_cold *cold, const struct tt_cold_extent *ex
 static int write_out(struct tt_cold *cold, struct tt_cold_extent *extent, struct tt_err *err)
 {
     int r = open_file(cold, err);
-    r = r == TT_OK ? check_room(cold, err) : r;
+    r = r == TT_OK ? check_disk_space(cold, err) : r;
     if (r != TT_OK) {
         return r;
     }
@@ -214,7 +214,7 @@ static int write_out(struct tt_cold *cold, struct tt_cold_extent *extent, struct
     r = write_bytes(cold, extent, at, err);
     r = r == TT_OK ? map_bytes(cold, extent, at, err) : r;
     if (r != TT_OK) {
-        give_slot(cold, slot);
+        release_slot(cold, slot);
         return r;
     }
     extent->slot = slot;
@@ -226,7 +226,7 @@ static int write_out(struct tt_cold *cold, struct tt_cold_extent *extent, struct
 
 /* ---- worker ---- */
 
-static void bury(struct tt_cold *cold, struct tt_cold_extent *dead)
+static void free_dead_extents(struct tt_cold *cold, struct tt_cold_extent *dead)
 {
     while (dead != NULL) {
         struct tt_cold_extent *next = dead->next;
@@ -235,7 +235,7 @@ static void bury(struct tt_cold *cold, struct tt_cold_extent *dead)
         tt_list_remove(&dead->link);
         extent_free(dead);
         if (is_written) {
-            give_slot(cold, slot);
+            release_slot(cold, slot);
             atomic_fetch_sub(&cold->size, used);
         }
         dead = next;
@@ -244,7 +244,7 @@ static void bury(struct tt_cold *cold, struct tt_cold_extent *dead)
 
 /* Releases the resident pages of written extents. They are reloaded from the page cache or the file
  * on access. */
-static void let_go(const struct tt_cold *cold)
+static void release_pages(const struct tt_cold *cold)
 {
     for (const struct tt_list *at = cold->written.next; at != &cold->written; at = at->next) {
         const struct tt_cold_extent *extent = TT_CONTAINER_OF(at, struct tt_cold_extent, link);
@@ -252,7 +252,7 @@ static void let_go(const struct tt_cold *cold)
     }
 }
 
-static void note_result(struct tt_cold *cold, int r, const struct tt_err *err)
+static void record_write_result(struct tt_cold *cold, int r, const struct tt_err *err)
 {
     uint64_t before_ms = atomic_exchange(&cold->retry_ms, r == TT_OK ? 0 : now_ms() + RETRY_MS);
     if (r != TT_OK && before_ms == 0) {
@@ -262,17 +262,17 @@ static void note_result(struct tt_cold *cold, int r, const struct tt_err *err)
     }
 }
 
-static void put_away(struct tt_cold *cold, struct tt_cold_extent *extent, bool is_behind)
+static void flush_extent(struct tt_cold *cold, struct tt_cold_extent *extent, bool is_behind)
 {
     struct tt_err err;
     uint64_t begin_ns = tt_clock_ns(tt_clock_real());
-    if (atomic_load(&extent->uses) == 1) { /* only the worker's reference is left */
+    if (atomic_load(&extent->ref_count) == 1) { /* only the worker's reference is left */
         tt_cold_drop(extent);
         return;
     }
     tt_err_init(&err);
     int r = write_out(cold, extent, &err);
-    note_result(cold, r, &err);
+    record_write_result(cold, r, &err);
     if (r != TT_OK) {
         pthread_mutex_lock(&cold->lock);
         tt_list_push_back(cold->full.next, &extent->link); /* requeue at the front */
@@ -282,44 +282,44 @@ static void put_away(struct tt_cold *cold, struct tt_cold_extent *extent, bool i
     }
     tt_cold_drop(extent);
     if (cold->pace != NULL && !is_behind) {
-        cold->is_ending = !tt_pace_rest(cold->pace, tt_clock_ns(tt_clock_real()) - begin_ns);
+        cold->is_stopping = !tt_pace_sleep(cold->pace, tt_clock_ns(tt_clock_real()) - begin_ns);
     }
 }
 
 /* Collects the worker's next tasks. Returns false and marks the worker idle if there are none. */
-static bool next_turn(struct tt_cold *cold, struct turn *ret)
+static bool next_tasks(struct tt_cold *cold, struct tasks *ret)
 {
-    bool writes = !cold->is_ending && atomic_load(&cold->retry_ms) <= now_ms();
+    bool writes = !cold->is_stopping && atomic_load(&cold->retry_ms) <= now_ms();
     pthread_mutex_lock(&cold->lock);
     struct tt_list *full = writes ? tt_list_pop_front(&cold->full) : NULL;
     cold->full_count -= full != NULL;
-    *ret = (struct turn){.dead = cold->dead,
+    *ret = (struct tasks){.dead = cold->dead,
                          .full = full != NULL ? TT_CONTAINER_OF(full, struct tt_cold_extent, link)
                                               : NULL,
                          .is_behind = cold->full_count > BEHIND_MAX,
                          .is_trimming = cold->is_trimming};
     cold->dead = NULL;
     cold->is_trimming = false;
-    bool goes_on = ret->dead != NULL || ret->full != NULL || ret->is_trimming;
-    cold->is_out = goes_on;
+    bool has_work = ret->dead != NULL || ret->full != NULL || ret->is_trimming;
+    cold->is_scheduled = has_work;
     pthread_mutex_unlock(&cold->lock);
     if (writes && full == NULL) {
         atomic_store(&cold->retry_ms, 0); /* no backlog: the next extent is the retry */
     }
-    return goes_on;
+    return has_work;
 }
 
 static void run(struct tt_work *work)
 {
     struct tt_cold *cold = TT_CONTAINER_OF(work, struct tt_cold, work);
-    struct turn turn;
-    while (next_turn(cold, &turn)) {
-        bury(cold, turn.dead);
-        if (turn.is_trimming) {
-            let_go(cold);
+    struct tasks tasks;
+    while (next_tasks(cold, &tasks)) {
+        free_dead_extents(cold, tasks.dead);
+        if (tasks.is_trimming) {
+            release_pages(cold);
         }
-        if (turn.full != NULL) {
-            put_away(cold, turn.full, turn.is_behind);
+        if (tasks.full != NULL) {
+            flush_extent(cold, tasks.full, tasks.is_behind);
         }
     }
 }
@@ -332,23 +332,23 @@ static struct tt_cold_extent *open_extent(struct tt_cold *cold)
 {
     struct tt_cold_extent *full = cold->open;
     pthread_mutex_lock(&cold->lock);
-    bool has_room = cold->holders <= EXTENTS_MAX;
-    cold->holders += has_room;
+    bool has_capacity = cold->ref_count <= EXTENTS_MAX;
+    cold->ref_count += has_capacity;
     pthread_mutex_unlock(&cold->lock);
-    if (!has_room) {
+    if (!has_capacity) {
         return NULL;
     }
     void *bytes =
         mmap(NULL, EXTENT_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (bytes == MAP_FAILED) {
-        leave(cold);
+        cold_unref(cold);
         return NULL;
     }
     struct tt_cold_extent *extent = TT_NEW(struct tt_cold_extent);
     extent->cold = cold;
     extent->bytes = bytes;
     tt_list_init(&extent->link);
-    atomic_init(&extent->uses, 1);
+    atomic_init(&extent->ref_count, 1);
     cold->open = extent;
     if (full != NULL) {
         pthread_mutex_lock(&cold->lock);
@@ -360,7 +360,7 @@ static struct tt_cold_extent *open_extent(struct tt_cold *cold)
     return extent;
 }
 
-static bool is_refused(struct tt_cold *cold)
+static bool is_backing_off(struct tt_cold *cold)
 {
     uint64_t retry_ms = atomic_load_explicit(&cold->retry_ms, memory_order_relaxed);
     if (retry_ms != 0 && retry_ms <= now_ms()) {
@@ -373,7 +373,7 @@ const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
                         struct tt_cold_extent **ret_extent)
 {
     struct tt_cold_extent *extent = cold->open;
-    if (bytes.len == 0 || bytes.len > EXTENT_SIZE || is_refused(cold)) {
+    if (bytes.len == 0 || bytes.len > EXTENT_SIZE || is_backing_off(cold)) {
         return NULL;
     }
     if (extent == NULL || extent->used + bytes.len > EXTENT_SIZE) {
@@ -385,7 +385,7 @@ const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
     char *at = extent->bytes + extent->used;
     memcpy(at, bytes.ptr, bytes.len);
     extent->used += bytes.len;
-    (void)atomic_fetch_add_explicit(&extent->uses, 1, memory_order_relaxed); /* a reference is already held */
+    (void)atomic_fetch_add_explicit(&extent->ref_count, 1, memory_order_relaxed); /* a reference is already held */
     *ret_extent = extent;
     return at;
 }
@@ -393,7 +393,7 @@ const char *tt_cold_put(struct tt_cold *cold, struct tt_str bytes,
 void tt_cold_drop(struct tt_cold_extent *extent)
 {
     struct tt_cold *cold = extent->cold;
-    unsigned before = atomic_fetch_sub_explicit(&extent->uses, 1, memory_order_acq_rel);
+    unsigned before = atomic_fetch_sub_explicit(&extent->ref_count, 1, memory_order_acq_rel);
     TT_ASSERT(before > 0);
     if (before > 1) {
         return;
@@ -435,11 +435,11 @@ struct tt_cold *tt_cold_new(const struct tt_cold_config *config)
     cold->pool = config->pool;
     cold->pace = config->pace;
     cold->path = tt_xasprintf("%s/cold", config->dir);
-    cold->disk_spare = config->disk_spare;
+    cold->disk_reserve = config->disk_reserve;
     cold->work.work = run;
     tt_list_init(&cold->full);
     tt_list_init(&cold->written);
-    cold->holders = 1;
+    cold->ref_count = 1;
     cold->fd = -1;
     return cold;
 }
@@ -449,8 +449,8 @@ void tt_cold_free(struct tt_cold *cold)
     if (cold == NULL) {
         return;
     }
-    TT_ASSERT(!cold->is_out);
-    bury(cold, TT_TAKE(cold->dead));
+    TT_ASSERT(!cold->is_scheduled);
+    free_dead_extents(cold, TT_TAKE(cold->dead));
     cold->is_closed = true;
     for (struct tt_list *at; (at = tt_list_pop_front(&cold->full)) != NULL;) {
         tt_cold_drop(TT_CONTAINER_OF(at, struct tt_cold_extent, link));
@@ -461,5 +461,5 @@ void tt_cold_free(struct tt_cold *cold)
     if (cold->fd >= 0) {
         (void)close(cold->fd); /* existing mappings stay valid */
     }
-    leave(cold);
+    cold_unref(cold);
 }

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 
-enum { MINUTES_A_DAY = 1440, DAYS_MAX = 8 * 366 };
+enum { MINUTES_PER_DAY = 1440, DAYS_MAX = 8 * 366 };
 
 struct range {
     unsigned low, high;       /* allowed values, inclusive */
@@ -145,15 +145,15 @@ static bool is_day(const struct tt_cron *cron, int64_t days)
  * `step`. */
 static int64_t seek(const struct tt_cron *cron, int64_t minute, int64_t step)
 {
-    int64_t day = minute >= 0 ? minute / MINUTES_A_DAY : -1;
-    int64_t of_day = minute - day * MINUTES_A_DAY;
+    int64_t day = minute >= 0 ? minute / MINUTES_PER_DAY : -1;
+    int64_t of_day = minute - day * MINUTES_PER_DAY;
     for (int i = 0; i < DAYS_MAX && day >= 0; i++, day += step) {
-        for (; of_day >= 0 && of_day < MINUTES_A_DAY && is_day(cron, day); of_day += step) {
+        for (; of_day >= 0 && of_day < MINUTES_PER_DAY && is_day(cron, day); of_day += step) {
             if ((cron->hours >> of_day / 60 & 1) != 0 && (cron->minutes >> of_day % 60 & 1) != 0) {
-                return (day * MINUTES_A_DAY + of_day) * 60;
+                return (day * MINUTES_PER_DAY + of_day) * 60;
             }
         }
-        of_day = step > 0 ? 0 : MINUTES_A_DAY - 1;
+        of_day = step > 0 ? 0 : MINUTES_PER_DAY - 1;
     }
     return INT64_MIN;
 }

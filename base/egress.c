@@ -3,7 +3,7 @@
 #define PLAIN  "http://"
 #define SECURE "https://"
 
-static bool is_word(char c)
+static bool is_alnum(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
 }
@@ -21,30 +21,30 @@ struct tt_str tt_egress_host(struct tt_str url)
     size_t size = 0;
     while (size < rest.len && strchr("/?#", rest.ptr[size]) == NULL) {
         char c = rest.ptr[size++];
-        if (!is_word(c) && c != '.' && c != '-' && c != ':') {
+        if (!is_alnum(c) && c != '.' && c != '-' && c != ':') {
             return TT_STR("");
         }
     }
     return is_plain || tt_str_starts(url, TT_STR(SECURE)) ? tt_str_head(rest, size) : TT_STR("");
 }
 
-static bool fits(struct tt_str host, struct tt_str allowed)
+static bool host_matches(struct tt_str host, struct tt_str allowed)
 {
     struct tt_str tail = tt_str_skip(allowed, 1); /* ".example.com" for "*.example.com" */
-    bool is_any = tt_str_starts(allowed, TT_STR("*."));
-    return is_any ? host.len > tail.len &&
+    bool is_wildcard = tt_str_starts(allowed, TT_STR("*."));
+    return is_wildcard ? host.len > tail.len &&
                         tt_str_eq_nocase(tt_str_skip(host, host.len - tail.len), tail)
                   : tt_str_eq_nocase(host, allowed);
 }
 
 bool tt_egress_allows(struct tt_str url, const char *allowed)
 {
-    struct tt_str host = tt_egress_host(url), rest = tt_str_c(allowed), one;
-    while (host.len > 0 && rest.len > 0 && tt_str_cut(&rest, ',', &one)) {
-        one = tt_str_trim(one);
-        bool is_plain = tt_egress_is_plain(one);
+    struct tt_str host = tt_egress_host(url), rest = tt_str_c(allowed), entry;
+    while (host.len > 0 && rest.len > 0 && tt_str_cut(&rest, ',', &entry)) {
+        entry = tt_str_trim(entry);
+        bool is_plain = tt_egress_is_plain(entry);
         if (is_plain == tt_egress_is_plain(url) &&
-            fits(host, tt_str_skip(one, is_plain ? sizeof PLAIN - 1 : 0))) {
+            host_matches(host, tt_str_skip(entry, is_plain ? sizeof PLAIN - 1 : 0))) {
             return true;
         }
     }

@@ -125,7 +125,7 @@ int tt_file_write_atomic(const char *path, struct tt_str bytes, unsigned mode, s
     return tt_dir_sync(parent, err);
 }
 
-static int make_one(const char *path, unsigned mode, struct tt_err *err)
+static int create_one_dir(const char *path, unsigned mode, struct tt_err *err)
 {
     struct stat info;
     if (mkdir(path, (mode_t)mode) == 0) {
@@ -138,7 +138,7 @@ static int make_one(const char *path, unsigned mode, struct tt_err *err)
     return TT_FAIL_ERRNO(err, cause, "mkdir %s", path);
 }
 
-int tt_dir_make(const char *path, unsigned mode, struct tt_err *err)
+int tt_dir_create(const char *path, unsigned mode, struct tt_err *err)
 {
     TT_AUTO_FREE char *partial = tt_xstrdup(path);
     for (char *c = partial; *c; c++) {
@@ -146,13 +146,13 @@ int tt_dir_make(const char *path, unsigned mode, struct tt_err *err)
             continue;
         }
         *c = '\0';
-        int r = make_one(partial, mode, err);
+        int r = create_one_dir(partial, mode, err);
         *c = '/';
         if (r != TT_OK) {
             return r;
         }
     }
-    return make_one(path, mode, err);
+    return create_one_dir(path, mode, err);
 }
 
 int tt_dir_sync(const char *path, struct tt_err *err)
@@ -199,14 +199,14 @@ static void move_up(struct removal *removal, int dir_fd, const char *name)
 
 /* Opens a directory. Fails with EXDEV at a mount point, including a bind mount of the same file
  * system. */
-static int open_on_mount(int dir_fd, const char *name, uint64_t flags)
+static int open_no_xdev(int dir_fd, const char *name, uint64_t flags)
 {
     const struct open_how how = {.flags = flags | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC,
                                  .resolve = RESOLVE_NO_XDEV};
     return (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof how);
 }
 
-static int is_mounted(struct tt_err *err, const char *name)
+static int fail_mount_point(struct tt_err *err, const char *name)
 {
     return TT_FAIL(err, TT_EBUSY, "%s is a mount point and was not removed: unmount it",
                    name);
@@ -241,11 +241,11 @@ static void remove_entry(struct removal *removal, int dir_fd, const char *name, 
  * recursion and the number of open directories. */
 static void empty_dir(struct removal *removal, int dir_fd, const char *name, unsigned depth)
 {
-    int fd = open_on_mount(dir_fd, name, O_RDONLY);
+    int fd = open_no_xdev(dir_fd, name, O_RDONLY);
     DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     if (!dir) {
         if (errno == EXDEV && removal->result == TT_OK) {
-            removal->result = is_mounted(removal->err, name);
+            removal->result = fail_mount_point(removal->err, name);
         } else if (errno != ENOENT) {
             removal_failed(removal, errno, "open directory", name);
         }
@@ -267,10 +267,10 @@ static int remove_dir(const char *path, struct tt_err *err)
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "open directory %s", path);
     }
-    int parent = open_on_mount(fd, "..", O_PATH); /* fails with EXDEV if path is a mount point */
+    int parent = open_no_xdev(fd, "..", O_PATH); /* fails with EXDEV if path is a mount point */
     if (parent < 0 && errno == EXDEV) {
         close_quietly(fd);
-        return is_mounted(err, path);
+        return fail_mount_point(err, path);
     }
     close_quietly(parent);
     struct removal removal = {.root_fd = fd, .has_moved = true, .err = err};

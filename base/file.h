@@ -13,7 +13,7 @@ int tt_file_read(const char *path, size_t size_max, struct tt_buf *ret_buf, stru
     TT_MUST_USE; /* Reads a whole file. Initializes `ret_buf` with `size_max`; the caller must call tt_buf_fini. */
 int tt_file_write_atomic(const char *path, struct tt_str bytes, unsigned mode,
                          struct tt_err *err) TT_MUST_USE;
-int tt_dir_make(const char *path, unsigned mode,
+int tt_dir_create(const char *path, unsigned mode,
                 struct tt_err *err) TT_MUST_USE; /* Creates a directory and its parents. Succeeds if the directory already exists. */
 int tt_dir_sync(const char *path, struct tt_err *err) TT_MUST_USE;
 int tt_dir_remove_tree(const char *path, struct tt_err *err)

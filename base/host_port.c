@@ -50,18 +50,18 @@ static bool is_host_name(struct tt_str host)
 
 /* Returns the reason why clients cannot connect to `host`, or NULL if it is syntactically
  * usable. */
-static const char *host_fault(const char *host, bool bracketed)
+static const char *host_error(const char *host, bool bracketed)
 {
     struct in6_addr v6;
     struct in_addr v4;
     bool colon = strchr(host, ':') != NULL;
     if (bracketed || (colon && host[strspn(host, "0123456789abcdefABCDEF:.")] == '\0')) {
         bool valid = inet_pton(AF_INET6, host, &v6) == 1;
-        const char *fault = valid && !bracketed ? "an IPv6 address must be in brackets" : NULL;
+        const char *reason = valid && !bracketed ? "an IPv6 address must be in brackets" : NULL;
         if (!valid) {
             return "invalid IPv6 address";
         }
-        return IN6_IS_ADDR_UNSPECIFIED(&v6) ? "the host is the wildcard address" : fault;
+        return IN6_IS_ADDR_UNSPECIFIED(&v6) ? "the host is the wildcard address" : reason;
     }
     if (host[strspn(host, "0123456789.")] == '\0') {
         if (inet_pton(AF_INET, host, &v4) != 1) {
@@ -76,12 +76,12 @@ int tt_host_port_check(const char *text, struct tt_err *err)
 {
     char host[HOST_SIZE];
     uint16_t port = 0;
-    const char *fault = "expected a host and a port from 1 to 65535";
+    const char *reason = "expected a host and a port from 1 to 65535";
     if (tt_host_port(text, host, sizeof host, &port, NULL) == TT_OK && port > 0) {
-        fault = host_fault(host, text[0] == '[');
+        reason = host_error(host, text[0] == '[');
     }
-    return fault == NULL ? TT_OK
+    return reason == NULL ? TT_OK
                          : TT_FAIL(err, TT_EBADREQUEST,
                                    "\"%s\" is not a valid server address: %s; use HOST:PORT, such as 10.0.0.4:7443 or [fd00::4]:7443",
-                                   text, fault);
+                                   text, reason);
 }

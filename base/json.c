@@ -77,7 +77,7 @@ void tt_json_begin(struct tt_json_writer *w, struct tt_buf *buf)
 }
 
 /* Writes the comma and key that precede the next value, where needed. */
-static void lead_in(struct tt_json_writer *w, const char *key)
+static void begin_value(struct tt_json_writer *w, const char *key)
 {
     uint64_t bit = UINT64_C(1) << w->depth;
     if (w->has_item & bit) {
@@ -93,7 +93,7 @@ static void lead_in(struct tt_json_writer *w, const char *key)
 static void open_container(struct tt_json_writer *w, const char *key, char c)
 {
     TT_ASSERT(w->depth < JSON_DEPTH_MAX);
-    lead_in(w, key);
+    begin_value(w, key);
     tt_buf_char(w->buf, c);
     w->depth++;
     w->has_item &= ~(UINT64_C(1) << w->depth);
@@ -128,7 +128,7 @@ void tt_json_array_end(struct tt_json_writer *w)
 
 void tt_json_str(struct tt_json_writer *w, const char *key, struct tt_str value)
 {
-    lead_in(w, key);
+    begin_value(w, key);
     tt_json_quote(w->buf, value);
 }
 
@@ -143,19 +143,19 @@ void tt_json_c(struct tt_json_writer *w, const char *key, const char *value)
 
 void tt_json_u64(struct tt_json_writer *w, const char *key, uint64_t value)
 {
-    lead_in(w, key);
+    begin_value(w, key);
     tt_buf_u64(w->buf, value);
 }
 
 void tt_json_i64(struct tt_json_writer *w, const char *key, int64_t value)
 {
-    lead_in(w, key);
+    begin_value(w, key);
     tt_buf_printf(w->buf, "%" PRId64, value);
 }
 
 void tt_json_double(struct tt_json_writer *w, const char *key, double value)
 {
-    lead_in(w, key);
+    begin_value(w, key);
     if (isfinite(value)) {
         tt_buf_printf(w->buf, "%.17g", value);
     } else {
@@ -165,13 +165,13 @@ void tt_json_double(struct tt_json_writer *w, const char *key, double value)
 
 void tt_json_bool(struct tt_json_writer *w, const char *key, bool value)
 {
-    lead_in(w, key);
+    begin_value(w, key);
     tt_buf_c(w->buf, value ? "true" : "false");
 }
 
 void tt_json_raw(struct tt_json_writer *w, const char *key, struct tt_str json)
 {
-    lead_in(w, key);
+    begin_value(w, key);
     tt_buf_str(w->buf, json);
 }
 

@@ -49,19 +49,19 @@ struct range {
     uint32_t warm_count;           /* number of warm free units */
     uint32_t warm_max;             /* limit of warm_count */
     uint64_t cooled;               /* units returned to the kernel since last idle */
-    uint64_t given;                /* units freed since the last tick */
+    uint64_t freed;                /* units freed since the last tick */
     struct span spans[UNIT_COUNT]; /* by unit; the first entries are list heads */
     /* By unit: the page may be resident, with arbitrary contents. For an allocated block, this is
      * the state at allocation. */
     bool is_warm[UNIT_COUNT];
 };
-enum { OWN_COUNT = (sizeof(struct range) + UNIT_SIZE - 1) / UNIT_SIZE };
-_Static_assert((int)OWN_COUNT > (int)AGED, "each list has a head");
+enum { METADATA_UNITS = (sizeof(struct range) + UNIT_SIZE - 1) / UNIT_SIZE };
+_Static_assert((int)METADATA_UNITS > (int)AGED, "each list has a head");
 
 /* Stored in the first units of the range itself; NULL if there is no range. */
 static struct range *range;
 
-static void leave(uint32_t unit, enum order order)
+static void ring_remove(uint32_t unit, enum order order)
 {
     struct link *link = &range->spans[unit].links[order];
     range->spans[link->prev].links[order].next = link->next;
@@ -69,7 +69,7 @@ static void leave(uint32_t unit, enum order order)
     *link = (struct link){unit, unit};
 }
 
-static void join(uint32_t unit, enum order order, uint32_t head)
+static void ring_insert(uint32_t unit, enum order order, uint32_t head)
 {
     struct link *link = &range->spans[unit].links[order];
     *link = (struct link){.next = range->spans[head].links[order].next, .prev = head};
@@ -91,7 +91,7 @@ void tt_large_start(void)
     range = start;
     int r = pthread_mutex_init(&range->lock, NULL);
     TT_ASSERT(r == 0);
-    range->end = OWN_COUNT;
+    range->end = METADATA_UNITS;
     range->warm_max = WARM_MIN;
     for (uint32_t head = 0; head <= AGED; head++) {
         range->spans[head].links[BY_SIZE] = range->spans[head].links[BY_AGE] =
@@ -99,7 +99,7 @@ void tt_large_start(void)
     }
 }
 
-bool tt_large_has(const void *p)
+bool tt_large_owns(const void *p)
 {
     return range != NULL && (uintptr_t)p - (uintptr_t)range < (size_t)UNIT_SIZE * UNIT_COUNT;
 }
@@ -112,7 +112,7 @@ static void *address(uint32_t unit)
 static uint32_t unit_of(const void *block)
 {
     size_t offset = (size_t)((uintptr_t)block - (uintptr_t)range);
-    TT_ASSERT(offset % UNIT_SIZE == 0 && offset / UNIT_SIZE >= OWN_COUNT);
+    TT_ASSERT(offset % UNIT_SIZE == 0 && offset / UNIT_SIZE >= METADATA_UNITS);
     return (uint32_t)(offset / UNIT_SIZE);
 }
 
@@ -124,7 +124,7 @@ static uint32_t units_for(size_t size)
 }
 
 /* Writes the boundary tags of a span. This and the static functions below require the lock. */
-static void label(uint32_t first, uint32_t count, bool is_free)
+static void set_tags(uint32_t first, uint32_t count, bool is_free)
 {
     range->spans[first].count = range->spans[first + count - 1].count = count;
     range->spans[first].is_free = range->spans[first + count - 1].is_free = is_free;
@@ -138,40 +138,40 @@ static uint32_t list_of(uint32_t count)
     return top < 2 ? count - 1 : 4 * (top - 1) + ((count >> (top - 2)) & 3);
 }
 
-static void enlist(uint32_t first, uint32_t count, bool may_be_warm)
+static void link_span(uint32_t first, uint32_t count, bool may_be_warm)
 {
-    label(first, count, true);
-    join(first, BY_SIZE, list_of(count));
+    set_tags(first, count, true);
+    ring_insert(first, BY_SIZE, list_of(count));
     range->spans[first].links[BY_AGE] = (struct link){first, first};
     if (may_be_warm) {
-        join(first, BY_AGE, AGED);
+        ring_insert(first, BY_AGE, AGED);
     }
 }
 
 /* Removes a span from its lists and returns whether it may be warm. */
-static bool delist(uint32_t first)
+static bool unlink_span(uint32_t first)
 {
     bool may_be_warm = range->spans[first].links[BY_AGE].next != first;
-    leave(first, BY_SIZE);
-    leave(first, BY_AGE);
+    ring_remove(first, BY_SIZE);
+    ring_remove(first, BY_AGE);
     return may_be_warm;
 }
 
 /* Frees units and coalesces them with the adjacent free spans. */
 static void release(uint32_t first, uint32_t count, bool may_be_warm)
 {
-    uint32_t behind = first + count;
-    if (behind < range->end && range->spans[behind].is_free) {
-        count += range->spans[behind].count;
-        may_be_warm |= delist(behind);
+    uint32_t after = first + count;
+    if (after < range->end && range->spans[after].is_free) {
+        count += range->spans[after].count;
+        may_be_warm |= unlink_span(after);
     }
     if (range->spans[first - 1].is_free) {
         uint32_t before = range->spans[first - 1].count;
         first -= before;
         count += before;
-        may_be_warm |= delist(first);
+        may_be_warm |= unlink_span(first);
     }
-    enlist(first, count, may_be_warm);
+    link_span(first, count, may_be_warm);
 }
 
 /* Returns the first unit of a free span of at least `count` units, or 0 if none is found. */
@@ -197,14 +197,14 @@ static uint32_t find(uint32_t count)
 static bool claim(uint32_t first, uint32_t count)
 {
     bool is_span = first < range->end && range->spans[first].is_free;
-    uint32_t room = is_span ? range->spans[first].count : 0;
-    bool is_last = first + room == range->end;
-    if (count > (is_last ? UNIT_COUNT - first : room)) {
+    uint32_t available = is_span ? range->spans[first].count : 0;
+    bool is_last = first + available == range->end;
+    if (count > (is_last ? UNIT_COUNT - first : available)) {
         return false;
     }
-    bool may_be_warm = is_span && delist(first);
-    if (count < room) {
-        enlist(first + count, room - count, may_be_warm);
+    bool may_be_warm = is_span && unlink_span(first);
+    if (count < available) {
+        link_span(first + count, available - count, may_be_warm);
     } else if (is_last) {
         range->end = first + count;
     }
@@ -215,7 +215,7 @@ static bool claim(uint32_t first, uint32_t count)
 }
 
 /* Allocates `count` units and returns the first, or 0 if the range is full. */
-static uint32_t take(uint32_t count)
+static uint32_t alloc_units(uint32_t count)
 {
     uint32_t first = find(count);
     if (first == 0) {
@@ -225,25 +225,25 @@ static uint32_t take(uint32_t count)
     if (!claim(first, count)) {
         return 0;
     }
-    label(first, count, false);
+    set_tags(first, count, false);
     return first;
 }
 
-void *tt_large_take(size_t size)
+void *tt_large_alloc(size_t size)
 {
     uint32_t count = range != NULL && size >= TT_LARGE_SIZE_MIN ? units_for(size) : 0;
     if (count == 0) {
         return NULL;
     }
     (void)pthread_mutex_lock(&range->lock); /* fails only for an invalid mutex */
-    uint32_t first = take(count);
+    uint32_t first = alloc_units(count);
     (void)pthread_mutex_unlock(&range->lock);
     return first != 0 ? address(first) : NULL;
 }
 
-void *tt_large_take_zeroed(size_t size)
+void *tt_large_alloc_zeroed(size_t size)
 {
-    void *block = tt_large_take(size);
+    void *block = tt_large_alloc(size);
     if (block == NULL) {
         return NULL;
     }
@@ -273,16 +273,16 @@ static void cool_oldest(uint32_t warm_max)
 {
     uint32_t first = range->spans[AGED].links[BY_AGE].prev, end = first + range->spans[first].count;
     TT_ASSERT(first != AGED);
-    (void)delist(first);
+    (void)unlink_span(first);
     uint32_t cold = end;
     while (cold > first && range->warm_count > warm_max) {
         cold--;
         range->warm_count -= range->is_warm[cold];
         range->is_warm[cold] = false;
     }
-    label(cold, end - cold, false);
+    set_tags(cold, end - cold, false);
     if (cold > first) {
-        enlist(first, cold - first, true);
+        link_span(first, cold - first, true);
     }
     (void)pthread_mutex_unlock(&range->lock);
     int r = madvise(address(cold), (size_t)(end - cold) * UNIT_SIZE, MADV_DONTNEED);
@@ -300,7 +300,7 @@ static void cool_down_to(uint32_t warm_max)
 
 /* Counts units returned to the kernel and raises warm_max if there are many, because reusing each
  * costs a page fault. */
-static void note_cooled(uint32_t count)
+static void count_cooled(uint32_t count)
 {
     range->cooled += count;
     if (range->cooled >= COOLED_MAX) {
@@ -308,7 +308,7 @@ static void note_cooled(uint32_t count)
     }
 }
 
-void tt_large_give(void *block)
+void tt_large_free(void *block)
 {
     uint32_t first = unit_of(block);
     (void)pthread_mutex_lock(&range->lock);
@@ -316,10 +316,10 @@ void tt_large_give(void *block)
     TT_ASSERT(!range->spans[first].is_free);
     memset(&range->is_warm[first], true, count);
     range->warm_count += count;
-    range->given += count;
+    range->freed += count;
     release(first, count, true);
     if (range->warm_count > range->warm_max) {
-        note_cooled(range->warm_count - range->warm_max);
+        count_cooled(range->warm_count - range->warm_max);
     }
     cool_down_to(range->warm_max);
     (void)pthread_mutex_unlock(&range->lock);
@@ -331,9 +331,9 @@ void tt_large_tick(void)
         return;
     }
     (void)pthread_mutex_lock(&range->lock);
-    bool rests = range->given < BUSY_MIN;
-    range->given = 0;
-    if (rests) {
+    bool is_idle = range->freed < BUSY_MIN;
+    range->freed = 0;
+    if (is_idle) {
         range->cooled = 0;
         range->warm_max = WARM_MIN;
         cool_down_to(WARM_MIN);
@@ -341,7 +341,7 @@ void tt_large_tick(void)
     (void)pthread_mutex_unlock(&range->lock);
 }
 
-void tt_large_give_back(void)
+void tt_large_trim(void)
 {
     if (range == NULL) {
         return;
@@ -353,15 +353,15 @@ void tt_large_give_back(void)
 
 bool tt_large_resize(void *block, size_t size)
 {
-    uint32_t first = unit_of(block), count = range->spans[first].count, wanted = units_for(size);
-    if (wanted <= count) {
-        return wanted > 0;
+    uint32_t first = unit_of(block), count = range->spans[first].count, required = units_for(size);
+    if (required <= count) {
+        return required > 0;
     }
     (void)pthread_mutex_lock(&range->lock);
-    bool has_room = claim(first + count, wanted - count);
-    if (has_room) {
-        label(first, wanted, false);
+    bool is_claimed = claim(first + count, required - count);
+    if (is_claimed) {
+        set_tags(first, required, false);
     }
     (void)pthread_mutex_unlock(&range->lock);
-    return has_room;
+    return is_claimed;
 }

@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/work.h"
 
-enum { WAITING_MAX = 16 << 20 /* bytes */, PIECES_MAX = 4096, MODE = 0600 };
+enum { WAITING_MAX = 16 << 20 /* bytes */, CHUNKS_MAX = 4096, MODE = 0600 };
 
 struct tt_line_file {
     struct tt_pool *pool;     /* owned; one thread, to preserve order */
@@ -24,7 +24,7 @@ struct tt_line_file {
     _Atomic uint64_t waiting; /* bytes queued but not yet written */
     _Atomic uint64_t failed;  /* chunks that failed to be written */
 };
-struct piece {
+struct chunk {
     struct tt_work work;       /* freed with the chunk */
     struct tt_line_file *file; /* borrowed; outlives the pool */
     size_t len;
@@ -37,7 +37,7 @@ struct tt_line_file *tt_line_file_new(const char *path, uint64_t size_max)
     file->path = tt_xasprintf("%s", path);
     file->old_path = tt_xasprintf("%s.1", path);
     file->size_max = size_max;
-    file->pool = tt_pool_new(1, 0, PIECES_MAX);
+    file->pool = tt_pool_new(1, 0, CHUNKS_MAX);
     return file;
 }
 
@@ -58,11 +58,11 @@ uint64_t tt_line_file_failed(const struct tt_line_file *file)
 
 /* Appends a chunk. On failure, truncates the file back to `size` so that no partial line
  * remains. */
-static bool append(int fd, off_t size, const struct piece *piece)
+static bool append(int fd, off_t size, const struct chunk *chunk)
 {
     size_t done = 0;
-    while (done < piece->len) {
-        ssize_t count = write(fd, piece->text + done, piece->len - done);
+    while (done < chunk->len) {
+        ssize_t count = write(fd, chunk->text + done, chunk->len - done);
         if (count < 0 && errno != EINTR) {
             int cut = ftruncate(fd, size);
             (void)cut; /* if this fails too, readers skip the partial line */
@@ -73,11 +73,11 @@ static bool append(int fd, off_t size, const struct piece *piece)
     return true;
 }
 
-static bool write_piece(const struct tt_line_file *file, const struct piece *piece)
+static bool write_chunk(const struct tt_line_file *file, const struct chunk *chunk)
 {
     struct stat now;
     bool is_full = stat(file->path, &now) == 0 && now.st_size > 0 &&
-                   (uint64_t)now.st_size + piece->len > file->size_max;
+                   (uint64_t)now.st_size + chunk->len > file->size_max;
     if (is_full && rename(file->path, file->old_path) != 0) {
         return false;
     }
@@ -85,34 +85,34 @@ static bool write_piece(const struct tt_line_file *file, const struct piece *pie
     if (fd < 0) {
         return false;
     }
-    bool is_good = fstat(fd, &now) == 0 && append(fd, now.st_size, piece);
+    bool is_good = fstat(fd, &now) == 0 && append(fd, now.st_size, chunk);
     return close(fd) == 0 && is_good;
 }
 
 static void run(struct tt_work *work)
 {
-    struct piece *piece = TT_CONTAINER_OF(work, struct piece, work);
-    struct tt_line_file *file = piece->file;
-    if (!write_piece(file, piece)) {
+    struct chunk *chunk = TT_CONTAINER_OF(work, struct chunk, work);
+    struct tt_line_file *file = chunk->file;
+    if (!write_chunk(file, chunk)) {
         atomic_fetch_add(&file->failed, 1);
     }
-    atomic_fetch_sub(&file->waiting, piece->len);
-    tt_free(piece);
+    atomic_fetch_sub(&file->waiting, chunk->len);
+    tt_free(chunk);
 }
 
 bool tt_line_file_add(struct tt_line_file *file, struct tt_str lines)
 {
     TT_ASSERT(lines.len > 0 && lines.ptr[lines.len - 1] == '\n');
     if (atomic_fetch_add(&file->waiting, lines.len) + lines.len <= WAITING_MAX) {
-        struct piece *piece = tt_xcalloc(1, sizeof *piece + lines.len);
-        piece->work.work = run;
-        piece->file = file;
-        piece->len = lines.len;
-        memcpy(piece->text, lines.ptr, lines.len);
-        if (tt_pool_submit(file->pool, &piece->work) == TT_OK) {
+        struct chunk *chunk = tt_xcalloc(1, sizeof *chunk + lines.len);
+        chunk->work.work = run;
+        chunk->file = file;
+        chunk->len = lines.len;
+        memcpy(chunk->text, lines.ptr, lines.len);
+        if (tt_pool_submit(file->pool, &chunk->work) == TT_OK) {
             return true;
         }
-        tt_free(piece);
+        tt_free(chunk);
     }
     atomic_fetch_sub(&file->waiting, lines.len);
     return false;

@@ -41,7 +41,7 @@ struct tt_loop {
     pthread_t thread;             /* valid when `started` */
     bool started;                 /* there is a thread to join */
     bool ran;                     /* the loop has finished */
-    atomic_bool stop_asked;       /* set from any thread; stop_msg was posted */
+    atomic_bool stop_requested;       /* set from any thread; stop_msg was posted */
     struct tt_msg stop_msg;       /* requests a stop on the loop's thread */
     bool joined;                  /* the thread has exited; owner's thread only */
     bool stopping;                /* on_stop was called; loop's thread only */
@@ -94,7 +94,7 @@ static void on_wake(uv_poll_t *waker, int status, int events)
 }
 
 /* Records the current operation if it is the slowest of this turn. */
-static void account(struct tt_loop *loop, uint64_t now_ns)
+static void record_operation(struct tt_loop *loop, uint64_t now_ns)
 {
     if (loop->operation && now_ns - loop->operation_ns > loop->slowest_ns) {
         loop->slowest = loop->operation;
@@ -119,7 +119,7 @@ static void watch_stall(struct tt_loop *loop)
 {
     uint64_t now_ns = uv_hrtime();
     uint64_t now_ms = now_ns / 1000000u;
-    account(loop, now_ns);
+    record_operation(loop, now_ns);
     if (now_ms > loop->turn_start_ms + loop->config.stall_ms_max) {
         report_stall(loop, now_ms - loop->turn_start_ms, now_ms);
     }
@@ -295,9 +295,9 @@ void tt_loop_run_here(struct tt_loop *loop)
  * stopped, and the mailbox's lock detects this without racing against the teardown of the waker. */
 void tt_loop_stop(struct tt_loop *loop)
 {
-    if (!atomic_exchange(&loop->stop_asked, true)) {
+    if (!atomic_exchange(&loop->stop_requested, true)) {
         loop->stop_msg.run = run_stop;
-        TT_IGNORE(tt_mailbox_post_answer(loop->box, &loop->stop_msg)); /* fails if already stopped */
+        TT_IGNORE(tt_mailbox_post_response(loop->box, &loop->stop_msg)); /* fails if already stopped */
     }
 }
 
@@ -355,7 +355,7 @@ uint64_t tt_loop_now_ms(struct tt_loop *loop)
 void tt_loop_mark(struct tt_loop *loop, const char *operation)
 {
     uint64_t now_ns = uv_hrtime();
-    account(loop, now_ns);
+    record_operation(loop, now_ns);
     loop->operation = operation;
     loop->operation_ns = now_ns;
 }

@@ -16,11 +16,11 @@ struct map_slot {
     uint32_t key_len; /* bytes; TOMBSTONE or 0 in an unused slot */
     uint32_t hash;    /* cached to avoid comparisons and rehashing */
 };
-enum { GRAVE = 1 };
+enum { TOMBSTONE = 1 };
 
 static bool is_empty(const struct map_slot *slot)
 {
-    return slot->key == NULL && slot->key_len != GRAVE;
+    return slot->key == NULL && slot->key_len != TOMBSTONE;
 }
 
 static uint32_t hash_of(struct tt_str key)
@@ -32,7 +32,7 @@ struct tt_map {
     struct map_slot *slots;          /* NULL before the first insertion */
     size_t slot_count;               /* a power of two */
     size_t used;                     /* slots in use */
-    size_t graves;                   /* slots of removed entries */
+    size_t tombstones;                   /* slots of removed entries */
     size_t count_max;                /* limit of used */
     void (*free_value)(void *value); /* may be NULL */
 };
@@ -110,9 +110,9 @@ static struct map_slot *free_slot(struct map_slot *slots, size_t slot_count, uin
 }
 
 /* Rebuilds the table if one more entry would leave less than a quarter of it empty. */
-static void make_room(struct tt_map *map)
+static void reserve_slot(struct tt_map *map)
 {
-    if (map->slot_count > 0 && map->used + map->graves + 1 <= map->slot_count / 4 * 3) {
+    if (map->slot_count > 0 && map->used + map->tombstones + 1 <= map->slot_count / 4 * 3) {
         return;
     }
     size_t slot_count = MAP_FIRST_SLOTS;
@@ -129,7 +129,7 @@ static void make_room(struct tt_map *map)
     tt_free(map->slots);
     map->slots = slots;
     map->slot_count = slot_count;
-    map->graves = 0;
+    map->tombstones = 0;
 }
 
 int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err *err)
@@ -148,9 +148,9 @@ int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err
     if (map->used >= map->count_max) {
         return TT_FAIL(err, TT_EBUSY, "map is full: %zu entries", map->used);
     }
-    make_room(map);
+    reserve_slot(map);
     slot = free_slot(map->slots, map->slot_count, hash);
-    map->graves -= is_empty(slot) ? 0 : 1;
+    map->tombstones -= is_empty(slot) ? 0 : 1;
     *slot = (struct map_slot){tt_str_xdup(key), value, (uint32_t)key.len, hash};
     map->used++;
     return TT_OK;
@@ -163,9 +163,9 @@ bool tt_map_remove(struct tt_map *map, struct tt_str key)
         return false;
     }
     struct map_slot old = *slot;
-    *slot = (struct map_slot){.key_len = GRAVE};
+    *slot = (struct map_slot){.key_len = TOMBSTONE};
     map->used--;
-    map->graves++;
+    map->tombstones++;
     tt_free(old.key);
     drop_value(map, old.value);
     return true;

@@ -21,7 +21,7 @@ enum { ARENA_ALIGN = 16, ARENA_CHUNK_MAX = 1 << 20 /* unless a single allocation
 /* The nth call from now fails; 0 disables failure injection. */
 static _Atomic uint64_t try_malloc_countdown;
 
-static _Noreturn void die_of_memory(void)
+static _Noreturn void abort_out_of_memory(void)
 {
     static const char text[] = "{\"level\":\"error\",\"mod\":\"mem\",\"msg\":\"out of memory\"}\n";
     ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
@@ -29,17 +29,17 @@ static _Noreturn void die_of_memory(void)
     abort();
 }
 
-static void *take(size_t size)
+static void *allocate(size_t size)
 {
-    void *p = tt_large_take(size);
+    void *p = tt_large_alloc(size);
     return p ? p : malloc(size > 0 ? size : 1);
 }
 
 void *tt_xmalloc(size_t size)
 {
-    void *p = take(size);
+    void *p = allocate(size);
     if (!p) {
-        die_of_memory();
+        abort_out_of_memory();
     }
     return p;
 }
@@ -47,23 +47,23 @@ void *tt_xmalloc(size_t size)
 void *tt_xcalloc(size_t count, size_t size)
 {
     size_t total;
-    void *p = tt_size_mul(count, size, &total) ? tt_large_take_zeroed(total) : NULL;
+    void *p = tt_size_mul(count, size, &total) ? tt_large_alloc_zeroed(total) : NULL;
     p = p ? p : calloc(count > 0 ? count : 1, size > 0 ? size : 1);
     if (!p) {
-        die_of_memory();
+        abort_out_of_memory();
     }
     return p;
 }
 
 /* Reallocates a block into, out of or within the large-block allocator. Returns NULL if both the
  * old and the new block belong on the heap. */
-static void *move(void *p, size_t size)
+static void *realloc_large(void *p, size_t size)
 {
-    bool was_large = tt_large_has(p);
+    bool was_large = tt_large_owns(p);
     if (was_large && tt_large_resize(p, size)) {
         return p;
     }
-    void *moved = was_large ? tt_xmalloc(size) : tt_large_take(size);
+    void *moved = was_large ? tt_xmalloc(size) : tt_large_alloc(size);
     if (moved && p) {
         memcpy(moved, p, tt_size_min(size, was_large ? tt_large_size(p) : malloc_usable_size(p)));
         tt_free(p);
@@ -73,10 +73,10 @@ static void *move(void *p, size_t size)
 
 void *tt_xrealloc(void *p, size_t size)
 {
-    void *grown = move(p, size);
+    void *grown = realloc_large(p, size);
     grown = grown ? grown : realloc(p, size > 0 ? size : 1);
     if (!grown) {
-        die_of_memory();
+        abort_out_of_memory();
     }
     return grown;
 }
@@ -84,9 +84,9 @@ void *tt_xrealloc(void *p, size_t size)
 void *tt_xaligned(size_t alignment, size_t size)
 {
     TT_ASSERT(alignment >= sizeof(void *) && (alignment & (alignment - 1)) == 0);
-    void *p = alignment <= TT_LARGE_ALIGN ? tt_large_take(size) : NULL;
+    void *p = alignment <= TT_LARGE_ALIGN ? tt_large_alloc(size) : NULL;
     if (!p && posix_memalign(&p, alignment, size > 0 ? size : alignment) != 0) {
-        die_of_memory();
+        abort_out_of_memory();
     }
     return p;
 }
@@ -124,22 +124,22 @@ char *tt_xasprintf(const char *fmt, ...)
     int len = vasprintf(&text, fmt, args);
     va_end(args);
     if (len < 0 || !text) {
-        die_of_memory();
+        abort_out_of_memory();
     }
     return text;
 }
 
 void tt_free(void *p)
 {
-    if (tt_large_has(p)) {
-        tt_large_give(p);
+    if (tt_large_owns(p)) {
+        tt_large_free(p);
     } else {
         free(p);
     }
 }
 
 /* Reports whether this call should fail because of failure injection. */
-static bool torture_fires(void)
+static bool should_inject_failure(void)
 {
     uint64_t left = atomic_load_explicit(&try_malloc_countdown, memory_order_relaxed);
     while (left > 0) {
@@ -152,10 +152,10 @@ static bool torture_fires(void)
 
 void *tt_try_malloc(size_t size, size_t size_max)
 {
-    if (size > size_max || torture_fires()) {
+    if (size > size_max || should_inject_failure()) {
         return NULL;
     }
-    return take(size);
+    return allocate(size);
 }
 
 void tt_try_malloc_fail_at(uint64_t nth)
@@ -182,7 +182,7 @@ static struct arena_chunk *chunk_new(size_t cap)
 {
     size_t size;
     if (!tt_size_add(offsetof(struct arena_chunk, bytes), cap, &size)) {
-        die_of_memory();
+        abort_out_of_memory();
     }
     struct arena_chunk *chunk = tt_xmalloc(size);
     chunk->next = NULL;
@@ -270,8 +270,8 @@ void *tt_arena_alloc(struct tt_arena *arena, size_t size)
     }
     struct arena_chunk *chunk = arena->chunks;
     if (!chunk || chunk->cap - chunk->used < rounded) {
-        size_t as_before = tt_size_min(arena->used, ARENA_CHUNK_MAX); /* grow geometrically */
-        chunk = chunk_new(tt_size_max(tt_size_max(arena->chunk_size, as_before), rounded));
+        size_t next_size = tt_size_min(arena->used, ARENA_CHUNK_MAX); /* grow geometrically */
+        chunk = chunk_new(tt_size_max(tt_size_max(arena->chunk_size, next_size), rounded));
         chunk->next = arena->chunks;
         arena->chunks = chunk;
     }
@@ -303,15 +303,15 @@ char *tt_arena_printf(struct tt_arena *arena, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    va_list again;
-    va_copy(again, args);
+    va_list args_copy;
+    va_copy(args_copy, args);
     int len = vsnprintf(NULL, 0, fmt, args);
     va_end(args);
     char *text = len < 0 ? NULL : tt_arena_alloc(arena, (size_t)len + 1);
     if (text) {
-        (void)vsnprintf(text, (size_t)len + 1, fmt, again); /* measured above */
+        (void)vsnprintf(text, (size_t)len + 1, fmt, args_copy); /* measured above */
     }
-    va_end(again);
+    va_end(args_copy);
     return text;
 }
 

@@ -67,7 +67,7 @@ static int set_value(const struct tt_option *option, const char *value, struct t
 }
 
 /* Finds the option that `arg` names, and its value if that is attached to `arg`. */
-static int look_up(const struct tt_option *options, size_t count, const char *arg,
+static int find_option(const struct tt_option *options, size_t count, const char *arg,
                    const struct tt_option **ret_option, const char **ret_value, struct tt_err *err)
 {
     struct tt_str rest = tt_str_c(arg);
@@ -121,7 +121,7 @@ int tt_options_parse(const struct tt_option_set *set, int argc, char **argv, con
         }
         const struct tt_option *option = NULL;
         const char *value = NULL;
-        int r = look_up(set->options, set->count, argv[i], &option, &value, err);
+        int r = find_option(set->options, set->count, argv[i], &option, &value, err);
         if (r != TT_OK) {
             return r;
         }
@@ -210,7 +210,7 @@ static int read_file(const struct tt_option_set *set, struct tt_option_file *fil
     return r != TT_OK ? TT_WRAP(err, r, "--config %s", file->path) : TT_OK;
 }
 
-static int parse_no_words(const struct tt_option_set *set, int argc, char **argv,
+static int parse_options_only(const struct tt_option_set *set, int argc, char **argv,
                           struct tt_err *err)
 {
     const char *words[DAEMON_WORDS_MAX];
@@ -231,14 +231,14 @@ int tt_options_parse_daemon(const struct tt_option_set *set, size_t command_only
                             char **argv, struct tt_option_file *file, struct tt_err *err)
 {
     TT_ASSERT(command_only <= set->count);
-    int r = parse_no_words(set, argc, argv, err);
+    int r = parse_options_only(set, argc, argv, err);
     if (r != TT_OK || file->path == NULL) {
         return r;
     }
     /* Parse the command line again after the file, so that it takes precedence. */
     const struct tt_option_set allowed = {set->options, set->count - command_only};
     r = read_file(&allowed, file, err);
-    return r == TT_OK ? parse_no_words(set, argc, argv, err) : r;
+    return r == TT_OK ? parse_options_only(set, argc, argv, err) : r;
 }
 
 void tt_options_help(const struct tt_option_set *set, struct tt_buf *buf)

@@ -68,7 +68,7 @@ uint64_t tt_pace_pause_ns(uint64_t worked_ns, unsigned share_percent)
     return tt_u64_min(counted_ns * (100 - share_percent) / share_percent, max_ns);
 }
 
-bool tt_pace_rest(struct tt_pace *pace, uint64_t worked_ns)
+bool tt_pace_sleep(struct tt_pace *pace, uint64_t worked_ns)
 {
     pthread_mutex_lock(&pace->lock);
     uint64_t now_ns = tt_clock_ns(tt_clock_real());
@@ -79,7 +79,7 @@ bool tt_pace_rest(struct tt_pace *pace, uint64_t worked_ns)
         (void)pthread_cond_timedwait(&pace->cancelled, &pace->lock, &until); /* the loop rechecks the clock */
         now_ns = tt_clock_ns(tt_clock_real());
     }
-    bool go_on = !pace->cancel;
+    bool is_active = !pace->cancel;
     pthread_mutex_unlock(&pace->lock);
-    return go_on;
+    return is_active;
 }

@@ -25,7 +25,7 @@ void tt_pace_set_share(struct tt_pace *pace, unsigned share_percent);
 void tt_pace_cancel(struct tt_pace *pace);
 /* Sleeps as long as the share requires after a chunk that cost `worked_ns`. Returns false if the
  * throttle was cancelled; the worker should then abort. */
-bool tt_pace_rest(struct tt_pace *pace, uint64_t worked_ns) TT_MUST_USE;
+bool tt_pace_sleep(struct tt_pace *pace, uint64_t worked_ns) TT_MUST_USE;
 
 /* Returns the sleep time, in nanoseconds, that is due after `worked_ns` of work. Pure. */
 uint64_t tt_pace_pause_ns(uint64_t worked_ns, unsigned share_percent);

@@ -25,6 +25,6 @@ void tt_poke_fire(struct tt_poke *poke)
     if (!atomic_exchange(&poke->posted, true)) {
         /* Posted as a response because there is at most one message per poke. A closed mailbox runs
          * nothing more, so the error is ignored. */
-        TT_IGNORE(tt_mailbox_post_answer(poke->box, &poke->msg));
+        TT_IGNORE(tt_mailbox_post_response(poke->box, &poke->msg));
     }
 }

@@ -83,12 +83,12 @@ int tt_mailbox_post(struct tt_mailbox *box, struct tt_msg *msg)
     return post_chain(box, msg, msg, 1);
 }
 
-int tt_mailbox_post_answer(struct tt_mailbox *box, struct tt_msg *msg)
+int tt_mailbox_post_response(struct tt_mailbox *box, struct tt_msg *msg)
 {
     return post_chain(box, msg, msg, 0);
 }
 
-int tt_mailbox_post_answers(struct tt_mailbox *box, struct tt_msg *first, struct tt_msg *last)
+int tt_mailbox_post_responses(struct tt_mailbox *box, struct tt_msg *first, struct tt_msg *last)
 {
     return post_chain(box, first, last, 0);
 }

@@ -69,9 +69,9 @@ void tt_mailbox_free(struct tt_mailbox *box); /* must be drained and closed */
 int tt_mailbox_post(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
 /* Posts a response. Responses are bounded by the requests in flight, so they do not count against
  * the limit and are rejected only if the mailbox is closed. */
-int tt_mailbox_post_answer(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
+int tt_mailbox_post_response(struct tt_mailbox *box, struct tt_msg *msg) TT_MUST_USE;
 /* Posts the responses from `first` to `last`, linked by `next`, with a single wakeup. */
-int tt_mailbox_post_answers(struct tt_mailbox *box, struct tt_msg *first,
+int tt_mailbox_post_responses(struct tt_mailbox *box, struct tt_msg *first,
                             struct tt_msg *last) TT_MUST_USE;
 size_t tt_mailbox_drain(
     struct tt_mailbox *box); /* Runs the messages that were queued at the time of the call and returns their number. */

@@ -52,9 +52,9 @@ uint64_t tt_rng_below(struct tt_rng *rng, uint64_t bound)
     TT_ASSERT(bound > 0);
     /* Reject the first (2^64 mod bound) values, which would bias the result towards small
      * values. */
-    uint64_t unfair = (UINT64_C(0) - bound) % bound;
+    uint64_t threshold = (UINT64_C(0) - bound) % bound;
     uint64_t value = tt_rng_u64(rng);
-    while (value < unfair) {
+    while (value < threshold) {
         value = tt_rng_u64(rng);
     }
     return value % bound;

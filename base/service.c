@@ -33,7 +33,7 @@ static int send_state(const char *socket_path, const char *state, struct tt_err 
     return r;
 }
 
-void tt_service_tell(const char *state)
+void tt_service_notify(const char *state)
 {
     struct tt_err err;
     const char *socket_path = getenv("NOTIFY_SOCKET");

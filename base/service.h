@@ -9,6 +9,6 @@
 #define BASE_SERVICE_H
 
 /* Sends `state`, such as "READY=1" or "STOPPING=1", to the service manager. */
-void tt_service_tell(const char *state);
+void tt_service_notify(const char *state);
 
 #endif

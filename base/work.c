@@ -45,7 +45,7 @@ static void run_item(struct tt_msg *msg)
     msg->run = run_done;
     work->work(work);
     /* Without `done`, the item may already be freed. */
-    if (done && tt_mailbox_post_answer(reply, msg) != TT_OK) {
+    if (done && tt_mailbox_post_response(reply, msg) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "work", "reply mailbox closed before the response arrived");
     }
 }
@@ -82,7 +82,7 @@ static struct tt_msg *take_item(struct tt_pool *pool)
     return msg;
 }
 
-static void rest(struct tt_pool *pool)
+static void mark_idle(struct tt_pool *pool)
 {
     pthread_mutex_lock(&pool->lock);
     pool->waiting++;
@@ -99,7 +99,7 @@ static void *thread_main(void *arg)
     struct tt_msg *msg;
     while ((msg = take_item(pool)) != NULL) {
         run_item(msg);
-        rest(pool);
+        mark_idle(pool);
     }
     return NULL;
 }

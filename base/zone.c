@@ -36,7 +36,7 @@ static int64_t read_int(const char *at, size_t size)
     return (int64_t)value;
 }
 
-static int bad(struct tt_err *err)
+static int fail_invalid(struct tt_err *err)
 {
     return TT_FAIL(err, TT_EBADREQUEST, "not a compiled time zone");
 }
@@ -68,11 +68,11 @@ int tt_zone_parse(struct tt_str bytes, struct tt_zone **ret_zone, struct tt_err 
     size_t size;
     struct tt_str rest = bytes;
     if (!read_header(&rest, 4, counts, &size)) {
-        return bad(err);
+        return fail_invalid(err);
     }
     rest = tt_str_skip(rest, size);
     if (!read_header(&rest, 8, counts, &size)) {
-        return bad(err); /* pre-2005 format */
+        return fail_invalid(err); /* pre-2005 format */
     }
     const char *kinds = rest.ptr + 8 * counts[OF_TIMES];
     const char *types = kinds + counts[OF_TIMES];
@@ -85,7 +85,7 @@ int tt_zone_parse(struct tt_str bytes, struct tt_zone **ret_zone, struct tt_err 
         size_t type = (uint8_t)kinds[i];
         if (type >= counts[OF_TYPES]) {
             tt_zone_free(zone);
-            return bad(err);
+            return fail_invalid(err);
         }
         zone->times[i] = read_int(rest.ptr + 8 * i, 8);
         zone->offsets[i] = read_int(types + TYPE_SIZE * type, 4);
@@ -97,13 +97,13 @@ int tt_zone_parse(struct tt_str bytes, struct tt_zone **ret_zone, struct tt_err 
 /* Reports whether `name` is a zone name that cannot escape the zoneinfo directory. */
 static bool is_zone_name(struct tt_str name)
 {
-    bool fine = name.len > 0 && name.len < NAME_SIZE_MAX && name.ptr[0] != '/';
-    for (size_t i = 0; fine && i < name.len; i++) {
+    bool is_valid = name.len > 0 && name.len < NAME_SIZE_MAX && name.ptr[0] != '/';
+    for (size_t i = 0; is_valid && i < name.len; i++) {
         char c = name.ptr[i];
-        fine = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
+        is_valid = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
                c == '_' || c == '-' || c == '+' || c == '/';
     }
-    return fine;
+    return is_valid;
 }
 
 int tt_zone_read(struct tt_str name, struct tt_zone **ret_zone, struct tt_err *err)

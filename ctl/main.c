@@ -35,7 +35,7 @@ static int run_family(int argc, char **argv, struct tt_err *err)
 
 /* Returns the number of arguments taken by the options before the command, or an error. For "-n
  * shop --context=a get pods", the result is 3. */
-static int leading(int argc, char **argv, struct tt_err *err)
+static int count_leading_options(int argc, char **argv, struct tt_err *err)
 {
     static const char *const names[] = {"--kubeconfig", "--context", "--namespace",
                                         "--request-timeout", "-n"};
@@ -110,7 +110,7 @@ int main(int argc, char **argv)
     }
     struct tt_err err;
     tt_err_init(&err);
-    int r = leading(argc - 1, argv + 1, &err);
+    int r = count_leading_options(argc - 1, argv + 1, &err);
     if (r >= 0) {
         r = run(argc - 1, argv + 1, r, &err);
     }

@@ -15,7 +15,7 @@
 enum {
     CORE_MAILBOX_MAX = 1 << 16,
     HOUSEKEEPING_MS = 100,
-    HOUSEKEEPING_AT_REST_MS = 1000,
+    HOUSEKEEPING_IDLE_MS = 1000,
     REPLICA_FRAME_TYPE = TT_TRANSPORT_TYPE_MIN, /* peer_codec frames */
 };
 
@@ -26,19 +26,19 @@ struct tt_replica {
     struct tt_loop *loop;           /* the core thread; owned */
     struct tt_timer timer;          /* the node's timer */
     struct tt_timer housekeeping;   /* every HOUSEKEEPING_MS, or less often when idle */
-    uint64_t looked_index;          /* last log index at the previous is_quiet call */
-    bool rests;                     /* housekeeping runs every HOUSEKEEPING_IDLE_MS */
+    uint64_t checked_index;          /* last log index at the previous is_quiet call */
+    bool is_idle;                     /* housekeeping runs every HOUSEKEEPING_IDLE_MS */
     struct tt_cell *stats;          /* struct tt_replica_stats */
     struct tt_transport_stats transport_stats; /* last reported by the transport */
-    bool log_ended;                            /* the STOP request has completed */
+    bool log_is_stopped;                            /* the STOP request has completed */
     bool removed;                              /* removed from the cluster; has no peers */
     struct tt_wal_req stop_req;                /* final log request, submitted at stop */
 };
 
-_Static_assert(1 + PEER_PIECES_MAX <= (int)TT_TRANSPORT_PARTS_MAX,
+_Static_assert(1 + PEER_PAYLOADS_MAX <= (int)TT_TRANSPORT_PARTS_MAX,
                "a frame is a header and its payloads");
 _Static_assert(PEER_FRAME_SIZE_MAX <= (int)TT_TRANSPORT_FRAME_SIZE_MAX, "every frame can be sent");
-_Static_assert(PEER_COMMANDS_MAX <= PEER_PIECES_MAX && PEER_ENTRIES_MAX <= PEER_PIECES_MAX,
+_Static_assert(PEER_COMMANDS_MAX <= PEER_PAYLOADS_MAX && PEER_ENTRIES_MAX <= PEER_PAYLOADS_MAX,
                "each has a payload");
 
 /* The core's environment. */
@@ -105,7 +105,7 @@ static int env_run(void *ctx, struct tt_work *work, bool slow)
 static void end_when_idle(void *ctx)
 {
     struct tt_replica *replica = ctx;
-    if (replica->log_ended && replica_core_idle(&replica->core)) {
+    if (replica->log_is_stopped && replica_core_idle(&replica->core)) {
         tt_timer_close(&replica->timer, NULL);
         tt_timer_close(&replica->housekeeping, NULL);
     }
@@ -145,7 +145,7 @@ static void transport_reach(void *ctx, uint64_t peer_id, enum tt_transport_reach
 
 /* Stops the member. A peer that knows this ID with another data directory has received votes or
  * acknowledgements that this directory has lost, so the member must send nothing more. */
-static void transport_disowned(void *ctx, uint64_t peer_id)
+static void transport_mismatch(void *ctx, uint64_t peer_id)
 {
     struct tt_replica *replica = ctx;
     struct tt_err err;
@@ -164,7 +164,7 @@ static void transport_removed(void *ctx, uint64_t peer_id, uint64_t index)
     TT_LOG(TT_LOG_INFO, "raft", "a peer reports that this server was removed",
            TT_F_U64("peer", peer_id), TT_F_U64("index", index));
     if (!replica->core.stopping) {
-        tt_node_hear_removed(replica->core.node, index);
+        tt_node_report_removed(replica->core.node, index);
     }
 }
 
@@ -186,16 +186,16 @@ static bool is_quiet(struct tt_replica *replica)
     const struct replica_core *core = &replica->core;
     struct tt_node_view view;
     tt_node_view(core->node, &view);
-    bool is_same = view.last_index == replica->looked_index;
-    replica->looked_index = view.last_index;
+    bool is_same = view.last_index == replica->checked_index;
+    replica->checked_index = view.last_index;
     return is_same && replica_core_idle(core) && tt_list_empty(&core->parked);
 }
 
-static void set_rest(struct tt_replica *replica, bool rests)
+static void set_idle(struct tt_replica *replica, bool is_idle)
 {
-    uint64_t every_ms = rests ? HOUSEKEEPING_AT_REST_MS : HOUSEKEEPING_MS;
-    if (rests != replica->rests) {
-        replica->rests = rests;
+    uint64_t every_ms = is_idle ? HOUSEKEEPING_IDLE_MS : HOUSEKEEPING_MS;
+    if (is_idle != replica->is_idle) {
+        replica->is_idle = is_idle;
         tt_timer_start(&replica->housekeeping, every_ms, every_ms);
     }
 }
@@ -210,7 +210,7 @@ static void housekeeping_fired(struct tt_timer *timer)
     struct tt_replica_stats stats = {.transport = replica->transport_stats};
     tt_node_stats(replica->core.node, &stats.node);
     tt_cell_write(replica->stats, &stats);
-    set_rest(replica, is_quiet(replica));
+    set_idle(replica, is_quiet(replica));
 }
 
 /* Runs one turn, and returns to the normal housekeeping interval after a write. */
@@ -218,8 +218,8 @@ static void core_turn(void *ctx)
 {
     struct tt_replica *replica = ctx;
     replica_core_turn(&replica->core);
-    if (replica->rests && !replica->core.stopping && !is_quiet(replica)) {
-        set_rest(replica, false);
+    if (replica->is_idle && !replica->core.stopping && !is_quiet(replica)) {
+        set_idle(replica, false);
     }
 }
 
@@ -237,7 +237,7 @@ static void core_started(void *ctx)
 static void log_stopped(struct tt_wal_req *req)
 {
     struct tt_replica *replica = req->owner;
-    replica->log_ended = true;
+    replica->log_is_stopped = true;
     end_when_idle(replica);
 }
 
@@ -290,7 +290,7 @@ static int new_threads(struct tt_replica *replica, struct tt_err *err)
     }
     const struct tt_transport_config transport = {.self_id = replica->core.identity.member_id,
                                                   .incarnation = replica->core.identity.incarnation,
-                                                  .book = replica->core.book,
+                                                  .peer_directory = replica->core.peer_directory,
                                                   .cluster = replica->core.config.cluster,
                                                   .cluster_id = replica->core.identity.cluster_id,
                                                   .host = replica->core.config.peer_host,
@@ -300,7 +300,7 @@ static int new_threads(struct tt_replica *replica, struct tt_err *err)
                                                   .deliver_to = tt_loop_mailbox(replica->loop),
                                                   .received = transport_received,
                                                   .reach = transport_reach,
-                                                  .disowned = transport_disowned,
+                                                  .incarnation_mismatch = transport_mismatch,
                                                   .removed = transport_removed,
                                                   .stats = transport_stats,
                                                   .ctx = replica};
@@ -326,7 +326,7 @@ int tt_replica_new(const struct tt_replica_config *config, struct tt_replica **r
                                     .ctx = replica};
     replica_core_init(&replica->core, config, &env);
     replica->stats = tt_cell_new(sizeof(struct tt_replica_stats));
-    int r = tt_dir_make(config->data_dir, 0700, err);
+    int r = tt_dir_create(config->data_dir, 0700, err);
     if (r == TT_OK) {
         r = replica_core_open(&replica->core, err);
     }
@@ -399,26 +399,26 @@ struct introduction {
 
 static void introduce_run(struct tt_msg *msg)
 {
-    struct introduction *told = TT_CONTAINER_OF(msg, struct introduction, msg);
-    if (!told->replica->core.stopping) {
-        tt_node_introduce(told->replica->core.node, told->index, told->membership.members,
-                          told->membership.count);
+    struct introduction *intro = TT_CONTAINER_OF(msg, struct introduction, msg);
+    if (!intro->replica->core.stopping) {
+        tt_node_introduce(intro->replica->core.node, intro->index, intro->membership.members,
+                          intro->membership.count);
     }
-    tt_free(told);
+    tt_free(intro);
 }
 
 void tt_replica_introduce(struct tt_replica *replica, uint64_t index,
                           const struct tt_member *members, size_t count)
 {
     TT_ASSERT(count <= TT_MEMBERS_MAX);
-    struct introduction *told = TT_NEW(struct introduction);
-    told->msg.run = introduce_run;
-    told->replica = replica;
-    told->index = index;
-    told->membership.count = count;
-    memcpy(told->membership.members, members, count * sizeof members[0]);
-    if (tt_mailbox_post(tt_loop_mailbox(replica->loop), &told->msg) != 0) {
-        tt_free(told); /* stopping, or so busy that it must have a leader */
+    struct introduction *intro = TT_NEW(struct introduction);
+    intro->msg.run = introduce_run;
+    intro->replica = replica;
+    intro->index = index;
+    intro->membership.count = count;
+    memcpy(intro->membership.members, members, count * sizeof members[0]);
+    if (tt_mailbox_post(tt_loop_mailbox(replica->loop), &intro->msg) != 0) {
+        tt_free(intro); /* stopping, or so busy that it must have a leader */
     }
 }
 

@@ -23,7 +23,7 @@ static void flush_replies(struct replica_core *core)
     for (size_t i = 0; i < core->reply_count; i++) {
         struct reply_chain *chain = &core->replies[i];
         /* A closed mailbox belongs to an exiting thread, which discards its ops. */
-        TT_IGNORE(tt_mailbox_post_answers(chain->box, chain->first, chain->last));
+        TT_IGNORE(tt_mailbox_post_responses(chain->box, chain->first, chain->last));
     }
     core->reply_count = 0;
 }
@@ -140,17 +140,17 @@ static void write_status(struct replica_core *core)
     status.feature_level = tt_store_feature_level(core->store);
     tt_version_unref(version);
     tt_cell_write(core->status, &status);
-    core->told = (struct told_leader){status.leader_id, status.term, status.state};
+    core->published = (struct leader_status){status.leader_id, status.term, status.state};
 }
 
 /* Updates the status as soon as the leader changes, so that callers are not sent to the previous
  * leader. */
-static void tell_leader(struct replica_core *core)
+static void publish_leader(struct replica_core *core)
 {
     struct tt_node_view view;
     tt_node_view(core->node, &view);
-    bool same = view.leader_id == core->told.leader_id && view.term == core->told.term &&
-                view.state == core->told.state;
+    bool same = view.leader_id == core->published.leader_id && view.term == core->published.term &&
+                view.state == core->published.state;
     if (!same && !REPLICA_FAULT(core, leader_untold)) {
         write_status(core);
     }
@@ -190,7 +190,7 @@ static void io_leading(void *ctx, uint64_t term)
 static void core_propose(struct tt_msg *msg)
 {
     struct tt_propose_op *op = TT_CONTAINER_OF(msg, struct tt_propose_op, msg);
-    struct replica_core *core = op->taker;
+    struct replica_core *core = op->handler;
     tt_node_propose(core->node, op);
 }
 
@@ -198,7 +198,7 @@ static int submit_command(struct tt_proposer *proposer, struct tt_propose_op *op
 {
     struct replica_core *core = TT_CONTAINER_OF(proposer, struct replica_core, proposer);
     TT_ASSERT(op->command != NULL && op->reply != NULL && op->done != NULL);
-    op->taker = core;
+    op->handler = core;
     op->msg.run = core_propose;
     if (op->deadline_ms == 0) {
         op->deadline_ms = tt_clock_ms(core->config.clock) + OP_DEADLINE_MS;
@@ -213,14 +213,14 @@ static int submit_command(struct tt_proposer *proposer, struct tt_propose_op *op
 static void core_read(struct tt_msg *msg)
 {
     struct tt_read_op *op = TT_CONTAINER_OF(msg, struct tt_read_op, msg);
-    struct replica_core *core = op->taker;
+    struct replica_core *core = op->handler;
     tt_node_read(core->node, op);
 }
 
 static int submit_read(struct tt_cluster *cluster, struct tt_read_op *op)
 {
     struct replica_core *core = TT_CONTAINER_OF(cluster, struct replica_core, cluster);
-    op->taker = core;
+    op->handler = core;
     op->msg.run = core_read;
     if (op->deadline_ms == 0) {
         op->deadline_ms = tt_clock_ms(core->config.clock) + OP_DEADLINE_MS;
@@ -231,14 +231,14 @@ static int submit_read(struct tt_cluster *cluster, struct tt_read_op *op)
 static void core_change(struct tt_msg *msg)
 {
     struct tt_change_op *op = TT_CONTAINER_OF(msg, struct tt_change_op, msg);
-    struct replica_core *core = op->taker;
+    struct replica_core *core = op->handler;
     tt_node_change(core->node, op);
 }
 
 static int submit_change(struct tt_cluster *cluster, struct tt_change_op *op)
 {
     struct replica_core *core = TT_CONTAINER_OF(cluster, struct replica_core, cluster);
-    op->taker = core;
+    op->handler = core;
     op->msg.run = core_change;
     return tt_mailbox_post(core->env.box, &op->msg);
 }
@@ -258,19 +258,19 @@ static void add_listener(struct tt_cluster *cluster, struct tt_leadership_listen
 
 static void compaction_done(struct tt_propose_op *op)
 {
-    TT_CONTAINER_OF(op, struct replica_core, compaction)->compaction_out = false;
+    TT_CONTAINER_OF(op, struct replica_core, compaction)->compaction_pending = false;
 }
 
 static void compact_when_due(struct replica_core *core)
 {
-    if (core->leading_term == 0 || core->compaction_out) {
+    if (core->leading_term == 0 || core->compaction_pending) {
         return;
     }
     uint64_t revision = tt_store_compaction_due(core->store);
     if (revision == 0) {
         return;
     }
-    core->compaction_out = true;
+    core->compaction_pending = true;
     core->compaction =
         (struct tt_propose_op){.command = tt_command_compact(revision),
                                .deadline_ms = tt_clock_ms(core->config.clock) + OP_DEADLINE_MS,
@@ -333,7 +333,7 @@ void replica_core_fini(struct replica_core *core)
     replica_snapshots_fini(core);
     tt_wal_free(TT_TAKE(core->wal));
     tt_node_load_fini(&core->disk);
-    tt_peer_book_free(TT_TAKE(core->book));
+    tt_peer_directory_free(TT_TAKE(core->peer_directory));
     tt_datadir_free(TT_TAKE(core->datadir));
     tt_store_free(TT_TAKE(core->store));
     tt_cell_free(TT_TAKE(core->status));
@@ -388,20 +388,20 @@ void replica_core_turn(struct replica_core *core)
 {
     if (core->node != NULL) {     /* a loop that never ran gets one turn when it is freed */
         tt_node_turn(core->node); /* a stopped node only delivers rejections */
-        tell_leader(core);
+        publish_leader(core);
     }
     flush_replies(core);
 }
 
 /* Logs a prolonged lack of a leader, and its end, to explain why a running server rejects
  * writes. */
-static void note_leader(struct replica_core *core)
+static void log_leaderless(struct replica_core *core)
 {
     uint64_t now_ms = tt_clock_ms(core->config.clock);
-    if (core->told.leader_id != 0 && core->is_leaderless) {
-        TT_LOG(TT_LOG_INFO, "raft", "the cluster has a leader again", TT_F_U64("peer", core->told.leader_id));
+    if (core->published.leader_id != 0 && core->is_leaderless) {
+        TT_LOG(TT_LOG_INFO, "raft", "the cluster has a leader again", TT_F_U64("peer", core->published.leader_id));
     }
-    if (core->told.leader_id != 0 || core->leader_ms == 0) {
+    if (core->published.leader_id != 0 || core->leader_ms == 0) {
         core->leader_ms = now_ms;
         core->is_leaderless = false;
     } else if (!core->is_leaderless && now_ms - core->leader_ms >= LEADERLESS_MS) {
@@ -413,13 +413,13 @@ static void note_leader(struct replica_core *core)
 
 void replica_core_housekeeping(struct replica_core *core)
 {
-    replica_space_look(core);
+    replica_space_check(core);
     compact_when_due(core);
     replica_snapshots_pace(core);
     replica_snapshots_resume(core);
     replica_marks_write(core);
     write_status(core);
-    note_leader(core);
+    log_leaderless(core);
 }
 
 void replica_core_stop(struct replica_core *core)
@@ -435,5 +435,5 @@ void replica_core_stop(struct replica_core *core)
 
 bool replica_core_idle(const struct replica_core *core)
 {
-    return tt_list_empty(&core->jobs) && !core->marks.out;
+    return tt_list_empty(&core->jobs) && !core->marks.in_flight;
 }

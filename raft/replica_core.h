@@ -35,7 +35,7 @@ struct replica_env {
     bool lock;                    /* lock the directory; false for a simulated disk */
     uint64_t log_segment_size;    /* for a new log; 0 = default */
     uint64_t log_id;              /* for a new log; 0 = random */
-    uint32_t snapshot_piece_size; /* bytes read, sent or restored per step; 0 = defaults */
+    uint32_t snapshot_chunk_size; /* bytes read, sent or restored per step; 0 = defaults */
     struct tt_pace *pace;         /* throttles the snapshot worker; borrowed; NULL = none */
     struct tt_mailbox *box;       /* borrowed; drained on the core thread */
     /* send, set_timer and peers_changed: see struct tt_node_io */
@@ -72,13 +72,13 @@ struct replica_marks {
     struct tt_marks written; /* as stored on disk */
     struct tt_marks writing; /* used by the pool while in flight */
     struct tt_work work;     /* one at a time */
-    uint64_t begun_ms;       /* start time of the last write */
+    uint64_t started_ms;       /* start time of the last write */
     int code;                /* result of the last write */
-    bool out;                /* `work` has not completed */
+    bool in_flight;                /* `work` has not completed */
 };
 
 /* The leadership state last published in the status. */
-struct told_leader {
+struct leader_status {
     uint64_t leader_id;         /* 0 = unknown */
     uint64_t term;              /* highest seen */
     enum tt_server_state state; /* this member's state */
@@ -92,7 +92,7 @@ struct replica_core {
     struct tt_list leadership_listeners; /* struct tt_leadership_listener */
     struct tt_datadir *datadir;          /* owned */
     struct tt_datadir_identity identity; /* as stored in datadir */
-    struct tt_peer_book *book;           /* owned; lent to the transport */
+    struct tt_peer_directory *peer_directory;           /* owned; lent to the transport */
     struct tt_store *store;              /* owned */
     struct tt_node_store fsm;            /* the store as the node's state machine */
     struct tt_wal *wal;                  /* owned until the owner takes it */
@@ -100,7 +100,7 @@ struct replica_core {
     struct tt_membership known;          /* config.known, until start */
     struct tt_node *node;                /* owned; created by the owner */
     struct tt_cell *status;              /* struct tt_cluster_status; owned */
-    struct told_leader told;             /* a change triggers a status update */
+    struct leader_status published;             /* a change triggers a status update */
     struct reply_chain replies[REPLICA_REPLY_BOXES_MAX]; /* [0, reply_count); one per mailbox */
     size_t reply_count;                                  /* 0 at the end of each turn */
     struct snapshot_stage stage;                         /* the snapshot being received from a leader */
@@ -108,10 +108,10 @@ struct replica_core {
     struct replica_marks marks;      /* the other members' watermarks */
     struct tt_list parked;           /* snapshot jobs that a full pool rejected; retried */
     struct tt_propose_op compaction; /* at most one in flight */
-    bool compaction_out;
-    struct tt_change_op hand_over;   /* leadership transfer on low disk space; at most one in flight */
-    bool hand_over_out;
-    uint64_t hand_over_ms;           /* earliest time of the next transfer */
+    bool compaction_pending;
+    struct tt_change_op transfer;   /* leadership transfer on low disk space; at most one in flight */
+    bool transfer_pending;
+    uint64_t next_transfer_ms;           /* earliest time of the next transfer */
     uint64_t leading_term;           /* as reported to the listeners; 0 = not the leader */
     uint64_t leader_ms;              /* monotonic; when a leader was last known, or waiting began */
     bool is_leaderless;              /* the missing leader was logged */
@@ -146,7 +146,7 @@ bool replica_core_idle(const struct replica_core *core); /* true if no job is in
 int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE;
 /* Checks free disk space and transfers leadership if it is low (replica_space.c). Part of
  * housekeeping. */
-void replica_space_look(struct replica_core *core);
+void replica_space_check(struct replica_core *core);
 /* Persists changed watermarks (replica_marks.c). Part of housekeeping. */
 void replica_marks_write(struct replica_core *core);
 /* Returns the node's snapshot callbacks (replica_snapshots.c). */

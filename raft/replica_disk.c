@@ -64,18 +64,18 @@ static int feed_store(struct replica_core *core, struct tt_snapshot_file *file, 
     }
 }
 
-static int load_snapshot(struct replica_core *core, const struct tt_wal_snapshot *named,
+static int load_snapshot(struct replica_core *core, const struct tt_wal_snapshot *recorded,
                          struct tt_node_snapshot *snapshot, struct tt_err *err)
 {
-    if (named->index == 0) {
+    if (recorded->index == 0) {
         return TT_OK;
     }
     TT_AUTO(tt_snapshot_file) file = NULL;
     int r = tt_snapshot_file_open(core->env.disk, tt_datadir_snapshot_dir(core->datadir),
-                                  named->index, named->term, &file, err);
+                                  recorded->index, recorded->term, &file, err);
     if (r == TT_ENOTFOUND) {
         return TT_FAIL(err, TT_ECORRUPT, "the log refers to snapshot %llu, but its file is missing",
-                       (unsigned long long)named->index);
+                       (unsigned long long)recorded->index);
     }
     if (r != TT_OK) {
         return r;
@@ -93,7 +93,7 @@ static int load_snapshot(struct replica_core *core, const struct tt_wal_snapshot
     snapshot->file_size = handle.size;
     memcpy(snapshot->sha256, handle.hash, sizeof snapshot->sha256);
     r = feed_store(core, file, err);
-    return r != TT_OK ? TT_WRAP(err, r, "restore snapshot %llu", (unsigned long long)named->index)
+    return r != TT_OK ? TT_WRAP(err, r, "restore snapshot %llu", (unsigned long long)recorded->index)
                       : TT_OK;
 }
 
@@ -103,13 +103,13 @@ static int quarantine(struct replica_core *core, struct tt_err *err)
 {
     char reason[512];
     char *path = NULL;
-    struct tt_err why;
-    tt_err_init(&why);
+    struct tt_err cause;
+    tt_err_init(&cause);
     (void)tt_err_format(err, reason, sizeof reason);
     tt_wal_free(TT_TAKE(core->wal));
-    if (tt_datadir_quarantine(core->datadir, reason, &path, &why) != TT_OK) {
+    if (tt_datadir_quarantine(core->datadir, reason, &path, &cause) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "raft", "cannot quarantine the corrupt member",
-               TT_F_ERR(&why));
+               TT_F_ERR(&cause));
     }
     int r = TT_WRAP(err, TT_ECORRUPT,
                     "this member's data is corrupt and was preserved in %s; remove the member from the cluster and rejoin the server (docs/ops/recovery.md)",
@@ -131,7 +131,7 @@ static int open_identity(struct replica_core *core, struct tt_err *err)
     }
     const char *dir = tt_datadir_member_dir(core->datadir);
     if (r == TT_OK) {
-        r = tt_peer_book_open(core->env.disk, dir, identity->cluster_id, &core->book, err);
+        r = tt_peer_directory_open(core->env.disk, dir, identity->cluster_id, &core->peer_directory, err);
     }
     return r != TT_OK ? r
                       : tt_marks_load(core->env.disk, dir, identity->cluster_id,
@@ -156,7 +156,7 @@ static int open_member(struct replica_core *core, struct tt_err *err)
     }
     const struct tt_snapshot_name recorded = {.index = recovered.snapshot.index,
                                               .term = recovered.snapshot.term};
-    r = tt_snapshot_file_settle(core->env.disk, tt_datadir_snapshot_dir(core->datadir), &recorded,
+    r = tt_snapshot_file_clean(core->env.disk, tt_datadir_snapshot_dir(core->datadir), &recorded,
                                 err);
     if (r != TT_OK) {
         return r;

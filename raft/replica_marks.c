@@ -23,7 +23,7 @@ static void marks_work(struct tt_work *work)
 static void marks_done(struct tt_work *work)
 {
     struct replica_core *core = TT_CONTAINER_OF(work, struct replica_core, marks.work);
-    core->marks.out = false;
+    core->marks.in_flight = false;
     if (core->marks.code == TT_OK) {
         core->marks.written = core->marks.writing;
     }
@@ -35,14 +35,14 @@ static void marks_done(struct tt_work *work)
 void replica_marks_write(struct replica_core *core)
 {
     struct replica_marks *marks = &core->marks;
-    const struct tt_marks *now = tt_node_marks(core->node);
+    const struct tt_marks *current = tt_node_marks(core->node);
     uint64_t now_ms = tt_clock_ms(core->config.clock);
-    if (marks->out || now_ms - marks->begun_ms < MARKS_MS ||
-        memcmp(now, &marks->written, sizeof *now) == 0) {
+    if (marks->in_flight || now_ms - marks->started_ms < MARKS_MS ||
+        memcmp(current, &marks->written, sizeof *current) == 0) {
         return;
     }
-    marks->begun_ms = now_ms;
-    marks->writing = *now;
+    marks->started_ms = now_ms;
+    marks->writing = *current;
     marks->work = (struct tt_work){.work = marks_work, .done = marks_done, .reply = core->env.box};
-    marks->out = core->env.run(core->env.ctx, &marks->work, false) == TT_OK; /* retried later if the pool is full */
+    marks->in_flight = core->env.run(core->env.ctx, &marks->work, false) == TT_OK; /* retried later if the pool is full */
 }

@@ -12,7 +12,7 @@
 #include "raft/node/burst.h"
 #include "raft/replica_core.h"
 
-enum { ENCODE_PIECE = 64 << 10, KEEP_SNAPSHOTS = 2 };
+enum { ENCODE_CHUNK = 64 << 10, KEEP_SNAPSHOTS = 2 };
 
 struct job {
     struct tt_work work;               /* runs on a pool; `done` runs on the core thread */
@@ -26,15 +26,15 @@ struct job {
     struct tt_str chunk;               /* install: borrowed from `file` until the next read */
     uint64_t peer_id;                  /* read */
     uint64_t offset;                   /* read, stage */
-    struct tt_bytes *piece;            /* read: result; stage: input */
+    struct tt_bytes *data;            /* read: result; stage: input */
     int code;                          /* result: 0 or a TT_E* code */
     struct tt_err err;                 /* details of a failure */
 };
 
-static uint32_t piece_size(const struct job *job, uint32_t usual)
+static uint32_t chunk_size(const struct job *job, uint32_t default_size)
 {
-    uint32_t size = job->replica->env.snapshot_piece_size;
-    return size != 0 ? size : usual;
+    uint32_t size = job->replica->env.snapshot_chunk_size;
+    return size != 0 ? size : default_size;
 }
 
 static const char *snapshot_dir(const struct job *job)
@@ -60,12 +60,12 @@ static void job_free(struct job *job)
     tt_version_unref(job->version);
     tt_snapshot_reader_free(job->reader);
     tt_snapshot_file_free(job->file);
-    tt_bytes_unref(job->piece);
+    tt_bytes_unref(job->data);
     tt_free(job);
 }
 
 /* Records the completion of a job. Returns true if the node still needs the result. */
-static bool job_back(struct job *job)
+static bool job_complete(struct job *job)
 {
     TT_ASSERT(!tt_list_empty(&job->link));
     tt_list_remove(&job->link);
@@ -79,7 +79,7 @@ static bool job_back(struct job *job)
     return !job->replica->stopping;
 }
 
-static void job_refused(struct tt_msg *msg)
+static void run_rejected_job(struct tt_msg *msg)
 {
     struct tt_work *work = TT_CONTAINER_OF(msg, struct tt_work, msg);
     work->done(work);
@@ -87,7 +87,7 @@ static void job_refused(struct tt_msg *msg)
 
 /* Handles a full pool. An install cannot be aborted (rule 5), so it is parked; other jobs fail and
  * the node retries them. */
-static void job_not_taken(struct job *job, int code)
+static void job_rejected(struct job *job, int code)
 {
     tt_list_remove(&job->link);
     if (job->reader != NULL) {
@@ -96,8 +96,8 @@ static void job_not_taken(struct job *job, int code)
     }
     tt_list_push_back(&job->replica->jobs, &job->link);
     job->code = TT_FAIL(&job->err, code, "the pool is full");
-    job->work.msg.run = job_refused; /* deferred: must not re-enter the node */
-    int r = tt_mailbox_post_answer(job->work.reply, &job->work.msg);
+    job->work.msg.run = run_rejected_job; /* deferred: must not re-enter the node */
+    int r = tt_mailbox_post_response(job->work.reply, &job->work.msg);
     TT_ASSERT(r == TT_OK); /* the core mailbox is open while the node runs */
 }
 
@@ -110,7 +110,7 @@ static void job_submit(struct job *job, bool slow, void (*work)(struct tt_work *
     tt_list_push_back(&replica->jobs, &job->link);
     int r = replica->env.run(replica->env.ctx, &job->work, slow);
     if (r != TT_OK) {
-        job_not_taken(job, r);
+        job_rejected(job, r);
     }
 }
 
@@ -122,16 +122,16 @@ static void job_submit(struct job *job, bool slow, void (*work)(struct tt_work *
  * snapshot is over, or the snapshot is already late. */
 unsigned tt_replica_snapshot_share(uint64_t log_size, uint64_t due_size)
 {
-    enum { SHARE_CALM = 15, SHARE_LATE = BURST_LOG_TIMES, SHARE_FULL = 6 };
+    enum { SHARE_MIN = 15, SHARE_LATE = BURST_LOG_TIMES, SHARE_FULL = 6 };
     uint64_t late = SHARE_LATE * due_size;
     uint64_t full = SHARE_FULL * due_size;
     if (log_size <= late) {
-        return SHARE_CALM;
+        return SHARE_MIN;
     }
     if (log_size >= full) {
         return 100;
     }
-    return SHARE_CALM + (unsigned)((100 - SHARE_CALM) * (log_size - late) / (full - late));
+    return SHARE_MIN + (unsigned)((100 - SHARE_MIN) * (log_size - late) / (full - late));
 }
 
 static int write_file(struct job *job)
@@ -151,19 +151,19 @@ static int write_file(struct job *job)
     TT_AUTO(tt_snapshot_writer) writer = tt_snapshot_writer_new(job->version);
     tt_snapshot_writer_release_early(writer);
     tt_version_unref(TT_TAKE(job->version)); /* the writer releases it incrementally */
-    TT_AUTO_BUF struct tt_buf piece;
-    tt_buf_init(&piece, TT_VALUE_SIZE_MAX + 2 * ENCODE_PIECE);
+    TT_AUTO_BUF struct tt_buf data;
+    tt_buf_init(&data, TT_VALUE_SIZE_MAX + 2 * ENCODE_CHUNK);
     struct tt_pace *pace = job->replica->env.pace;
     bool done = false;
     while (r == TT_OK && !done) {
         uint64_t begin_ns = tt_clock_thread_ns();
-        tt_buf_reset(&piece);
-        r = tt_snapshot_writer_next(writer, piece_size(job, ENCODE_PIECE), &piece, &done,
+        tt_buf_reset(&data);
+        r = tt_snapshot_writer_next(writer, chunk_size(job, ENCODE_CHUNK), &data, &done,
                                     &job->err);
         if (r == TT_OK) {
-            r = tt_snapshot_file_append(file, tt_buf_view(&piece), &job->err);
+            r = tt_snapshot_file_append(file, tt_buf_view(&data), &job->err);
         }
-        if (r == TT_OK && pace != NULL && !tt_pace_rest(pace, tt_clock_thread_ns() - begin_ns)) {
+        if (r == TT_OK && pace != NULL && !tt_pace_sleep(pace, tt_clock_thread_ns() - begin_ns)) {
             r = TT_FAIL(&job->err, TT_ECANCELED, "the server is stopping");
         }
     }
@@ -197,7 +197,7 @@ static void take_work(struct tt_work *work)
 static void take_done(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
-    if (job_back(job)) {
+    if (job_complete(job)) {
         tt_node_snapshot_taken(job->replica->node, &job->meta, job->code);
     }
     job_free(job);
@@ -217,7 +217,7 @@ static void snapshot_take(void *ctx, const struct tt_node_snapshot *meta)
 
 /* read */
 
-static int read_piece(struct job *job)
+static int read_chunk(struct job *job)
 {
     struct tt_snapshot_name names[TT_SNAPSHOT_LIST_MAX];
     size_t count;
@@ -241,11 +241,11 @@ static int read_piece(struct job *job)
         return r;
     }
     TT_AUTO_BUF struct tt_buf buf;
-    tt_buf_init(&buf, TT_SNAPSHOT_PIECE_SIZE_MAX);
-    r = tt_snapshot_file_piece(file, job->offset, piece_size(job, TT_NODE_SNAPSHOT_PIECE_SIZE),
+    tt_buf_init(&buf, TT_SNAPSHOT_RAW_SIZE_MAX);
+    r = tt_snapshot_file_read_raw(file, job->offset, chunk_size(job, TT_NODE_SNAPSHOT_CHUNK_SIZE),
                                &buf, &job->err);
     if (r == TT_OK) {
-        job->piece = tt_bytes_new(buf.ptr, buf.len);
+        job->data = tt_bytes_new(buf.ptr, buf.len);
     }
     return r;
 }
@@ -253,15 +253,15 @@ static int read_piece(struct job *job)
 static void read_work(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
-    job->code = read_piece(job);
+    job->code = read_chunk(job);
 }
 
 static void read_done(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
-    if (job_back(job)) {
-        tt_node_snapshot_piece(job->replica->node, job->peer_id, job->meta.index, job->offset,
-                               TT_TAKE(job->piece));
+    if (job_complete(job)) {
+        tt_node_snapshot_chunk(job->replica->node, job->peer_id, job->meta.index, job->offset,
+                               TT_TAKE(job->data));
     }
     job_free(job);
 }
@@ -278,7 +278,7 @@ static void snapshot_read(void *ctx, uint64_t peer_id, uint64_t index, uint64_t 
 
 /* stage */
 
-static int stage_piece(struct job *job)
+static int stage_chunk(struct job *job)
 {
     struct snapshot_stage *stage = &job->replica->stage;
     if (job->offset == 0) {
@@ -297,8 +297,8 @@ static int stage_piece(struct job *job)
         return TT_FAIL(&job->err, TT_EPROTO, "a snapshot chunk arrived out of order");
     }
     int r = tt_snapshot_file_receiver_append(
-        stage->receiver, tt_str((const char *)job->piece->ptr, job->piece->size), &job->err);
-    if (r == TT_OK && job->offset + job->piece->size == job->meta.file_size) {
+        stage->receiver, tt_str((const char *)job->data->ptr, job->data->size), &job->err);
+    if (r == TT_OK && job->offset + job->data->size == job->meta.file_size) {
         r = tt_snapshot_file_receiver_commit(stage->receiver, &job->err);
         tt_snapshot_file_receiver_free(TT_TAKE(stage->receiver));
     }
@@ -308,7 +308,7 @@ static int stage_piece(struct job *job)
 static void stage_work(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
-    job->code = stage_piece(job);
+    job->code = stage_chunk(job);
     if (job->code != TT_OK) { /* the transfer restarts, so free the partial file */
         tt_snapshot_file_receiver_free(TT_TAKE(job->replica->stage.receiver));
     }
@@ -317,23 +317,23 @@ static void stage_work(struct tt_work *work)
 static void stage_done(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
-    uint64_t end = job->offset + job->piece->size;
+    uint64_t end = job->offset + job->data->size;
     if (REPLICA_FAULT(job->replica, staged_begin)) {
         end = job->offset;
     }
-    if (job_back(job)) {
+    if (job_complete(job)) {
         tt_node_snapshot_staged(job->replica->node, job->meta.index, end, job->code);
     }
     job_free(job);
 }
 
 static void snapshot_stage(void *ctx, const struct tt_node_snapshot *meta, uint64_t offset,
-                           struct tt_bytes *piece)
+                           struct tt_bytes *data)
 {
     struct replica_core *replica = ctx;
     struct job *job = job_new(replica, meta);
     job->offset = offset;
-    job->piece = piece;
+    job->data = data;
     job_submit(job, false, stage_work, stage_done);
 }
 
@@ -368,7 +368,7 @@ static void install_finish(struct job *job)
 static void install_next_done(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
-    if (!job_back(job)) {
+    if (!job_complete(job)) {
         job_free(job);
         return;
     }

@@ -9,12 +9,12 @@
 #define BEGIN TT_STR("-----BEGIN CERTIFICATE-----")
 #define END   TT_STR("-----END CERTIFICATE-----")
 
-struct tt_cell *server_authority_new(void)
+struct tt_cell *server_ca_new(void)
 {
-    return tt_cell_new(sizeof(struct tt_authority_text));
+    return tt_cell_new(sizeof(struct tt_ca_bundle));
 }
 
-static void keep_certificates(struct tt_str text, struct tt_authority_text *ret)
+static void copy_certificates(struct tt_str text, struct tt_ca_bundle *ret)
 {
     ptrdiff_t begin;
     while ((begin = tt_str_find_str(text, BEGIN)) >= 0) {
@@ -31,19 +31,19 @@ static void keep_certificates(struct tt_str text, struct tt_authority_text *ret)
     }
 }
 
-void server_authority_read(struct tt_cell *cell, const char *path)
+void server_ca_read(struct tt_cell *cell, const char *path)
 {
-    TT_AUTO_FREE struct tt_authority_text *now = TT_NEW(struct tt_authority_text);
+    TT_AUTO_FREE struct tt_ca_bundle *bundle = TT_NEW(struct tt_ca_bundle);
     TT_AUTO_BUF struct tt_buf text = {0};
     struct tt_err err;
     tt_err_init(&err);
-    if (tt_file_read(path, sizeof now->text, &text, &err) != TT_OK) {
+    if (tt_file_read(path, sizeof bundle->text, &text, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "server", "cannot read the CA bundle to publish it to namespaces",
                TT_F_ERR(&err));
         return;
     }
-    keep_certificates(tt_buf_view(&text), now);
-    if (now->size > 0) {
-        tt_cell_write(cell, now);
+    copy_certificates(tt_buf_view(&text), bundle);
+    if (bundle->size > 0) {
+        tt_cell_write(cell, bundle);
     }
 }

@@ -9,7 +9,7 @@
 
 #include "base/cell.h"
 
-struct tt_cell *server_authority_new(void); /* an empty struct tt_authority_text */
-void server_authority_read(struct tt_cell *cell, const char *path);
+struct tt_cell *server_ca_new(void); /* an empty struct tt_ca_bundle */
+void server_ca_read(struct tt_cell *cell, const char *path);
 
 #endif

@@ -7,7 +7,7 @@
 #include "base/intmath.h"
 #include "base/log.h"
 
-enum { WAIT_MS_MIN = 3000, WAIT_MS_MAX = 60000, ASK_MS = 2000 /* shutdown waits for the request */ };
+enum { WAIT_MS_MIN = 3000, WAIT_MS_MAX = 60000, REQUEST_TIMEOUT_MS = 2000 /* shutdown waits for the request */ };
 
 static void run(struct tt_work *work)
 {
@@ -15,9 +15,9 @@ static void run(struct tt_work *work)
         TT_CONTAINER_OF(work, struct server_introduction, work);
     struct tt_err err;
     tt_err_init(&err);
-    introduction->answer.member_count = 0;
-    if (join_ask(introduction->options, ASK_MS, &introduction->answer, &err) != TT_OK) {
-        introduction->answer.member_count = 0;
+    introduction->response.member_count = 0;
+    if (join_fetch(introduction->options, REQUEST_TIMEOUT_MS, &introduction->response, &err) != TT_OK) {
+        introduction->response.member_count = 0;
         TT_LOG(TT_LOG_INFO, "server", "no leader, and cannot fetch the members from the --join addresses",
                TT_F_ERR(&err));
     }
@@ -27,15 +27,15 @@ static void done(struct tt_work *work)
 {
     struct server_introduction *introduction =
         TT_CONTAINER_OF(work, struct server_introduction, work);
-    const struct join_answer *answer = &introduction->answer;
+    const struct join_response *response = &introduction->response;
     struct tt_cluster *cluster = tt_replica_cluster(introduction->replica);
     struct tt_cluster_status status;
-    introduction->out = false;
+    introduction->is_running = false;
     cluster->status(cluster, &status);
-    if (answer->member_count > 0 && answer->member_id == status.self_id &&
-        strcmp(answer->cluster_id, status.cluster_id) == 0) {
-        tt_replica_introduce(introduction->replica, answer->config_index, answer->members,
-                             answer->member_count);
+    if (response->member_count > 0 && response->member_id == status.self_id &&
+        strcmp(response->cluster_id, status.cluster_id) == 0) {
+        tt_replica_introduce(introduction->replica, response->config_index, response->members,
+                             response->member_count);
     }
 }
 
@@ -48,7 +48,7 @@ void server_introduction_init(struct server_introduction *introduction,
     introduction->work = (struct tt_work){.work = run, .done = done, .reply = reply};
 }
 
-void server_introduction_look(struct server_introduction *introduction,
+void server_introduction_tick(struct server_introduction *introduction,
                               const struct tt_cluster_status *status, uint64_t now_ms)
 {
     if (status->leader_id != 0 || status->state == TT_STATE_REMOVED ||
@@ -60,10 +60,10 @@ void server_introduction_look(struct server_introduction *introduction,
         introduction->wait_ms = WAIT_MS_MIN;
         introduction->due_ms = now_ms + WAIT_MS_MIN;
     }
-    if (introduction->out || now_ms < introduction->due_ms) {
+    if (introduction->is_running || now_ms < introduction->due_ms) {
         return;
     }
     introduction->due_ms = now_ms + introduction->wait_ms;
     introduction->wait_ms = tt_u64_min(2 * introduction->wait_ms, WAIT_MS_MAX);
-    introduction->out = tt_pool_submit(introduction->pool, &introduction->work) == TT_OK;
+    introduction->is_running = tt_pool_submit(introduction->pool, &introduction->work) == TT_OK;
 }

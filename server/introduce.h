@@ -19,17 +19,17 @@ struct server_introduction {
     const struct server_options *options; /* borrowed */
     struct tt_pool *pool;                 /* borrowed */
     struct tt_replica *replica;           /* borrowed */
-    struct join_answer answer;            /* last response; member_count is 0 on failure */
+    struct join_response response;            /* last response; member_count is 0 on failure */
     uint64_t due_ms;  /* monotonic; next request; 0 while there is a leader */
     uint64_t wait_ms; /* current backoff */
-    bool out;         /* the request is on the pool */
+    bool is_running;         /* the request is on the pool */
 };
 void server_introduction_init(struct server_introduction *introduction,
                               const struct server_options *options, struct tt_pool *pool,
                               struct tt_replica *replica, struct tt_mailbox *reply);
 /* Requests the members if there has been no leader for a few seconds. Call it about once a
  * second. */
-void server_introduction_look(struct server_introduction *introduction,
+void server_introduction_tick(struct server_introduction *introduction,
                               const struct tt_cluster_status *status, uint64_t now_ms);
 
 #endif

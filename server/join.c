@@ -7,7 +7,7 @@
 #include "api/client/api_client.h"
 #include "lib/json/json.h"
 
-enum { ANSWER_ARENA_MAX = 4 << 20, CONFIG_TEXT_MAX = 16 << 10 };
+enum { RESPONSE_ARENA_MAX = 4 << 20, CONFIG_TEXT_MAX = 16 << 10 };
 
 /* Builds an in-memory kubeconfig, because the API client is configured by one. */
 static int client_config(const struct server_options *options, struct tt_kubeconfig **ret_config,
@@ -49,44 +49,44 @@ static enum tt_member_role read_role(struct tt_str text)
                                           : TT_ROLE_SPARE;
 }
 
-static int read_answer(const struct server_options *options, yyjson_val *root,
-                       struct join_answer *ret, struct tt_err *err)
+static int read_response(const struct server_options *options, yyjson_val *root,
+                       struct join_response *ret, struct tt_err *err)
 {
-    struct join_answer answer = {.member_count = 0};
-    copy_text(answer.cluster_id, sizeof answer.cluster_id, tt_json_get_str(root, "clusterId"));
+    struct join_response response = {.member_count = 0};
+    copy_text(response.cluster_id, sizeof response.cluster_id, tt_json_get_str(root, "clusterId"));
     int64_t config_index = tt_json_get_i64(root, "configIndex", 0);
-    answer.config_index = config_index > 0 ? (uint64_t)config_index : 0;
+    response.config_index = config_index > 0 ? (uint64_t)config_index : 0;
     size_t index;
     size_t count;
     yyjson_val *value;
     yyjson_arr_foreach(yyjson_obj_get(root, "members"), index, count, value)
     {
-        if (answer.member_count == TT_MEMBERS_MAX) {
+        if (response.member_count == TT_MEMBERS_MAX) {
             break;
         }
-        struct tt_member *member = &answer.members[answer.member_count++];
+        struct tt_member *member = &response.members[response.member_count++];
         member->id = (uint64_t)tt_json_get_i64(value, "id", 0);
         copy_text(member->name, sizeof member->name, tt_json_get_str(value, "name"));
         copy_text(member->peer_address, sizeof member->peer_address,
                   tt_json_get_str(value, "peerAddress"));
         member->role = read_role(tt_json_get_str(value, "role"));
         if (strcmp(member->name, options->name) == 0) {
-            answer.member_id = member->id;
+            response.member_id = member->id;
         }
     }
-    if (answer.cluster_id[0] == 0 || answer.member_count == 0) {
+    if (response.cluster_id[0] == 0 || response.member_count == 0) {
         return TT_FAIL(err, TT_EPROTO, "the response has no cluster ID or no members");
     }
-    if (answer.member_id == 0) {
+    if (response.member_id == 0) {
         return TT_FAIL(err, TT_ENOTFOUND,
                        "the cluster has no member named %s: first run \"tuttictl cluster add %s --peer-address %s\"",
                        options->name, options->name, options->peer_listen);
     }
-    *ret = answer;
+    *ret = response;
     return TT_OK;
 }
 
-static int ask(const struct server_options *options, const struct tt_kubeconfig *kubeconfig,
+static int get_cluster(const struct server_options *options, const struct tt_kubeconfig *kubeconfig,
                uint64_t timeout_ms, struct tt_api_result *ret_result, struct tt_err *err)
 {
     const struct tt_api_client_config config = {
@@ -100,22 +100,22 @@ static int ask(const struct server_options *options, const struct tt_kubeconfig 
     return r != TT_OK ? TT_WRAP(err, r, "fetch the members from %s", options->join) : TT_OK;
 }
 
-int join_ask(const struct server_options *options, uint64_t timeout_ms,
-             struct join_answer *ret_answer, struct tt_err *err)
+int join_fetch(const struct server_options *options, uint64_t timeout_ms,
+             struct join_response *ret_response, struct tt_err *err)
 {
     TT_AUTO(tt_kubeconfig) kubeconfig = NULL;
     struct tt_api_result result = {.status = 0};
     int r = client_config(options, &kubeconfig, err);
     if (r == TT_OK) {
-        r = ask(options, kubeconfig, timeout_ms, &result, err);
+        r = get_cluster(options, kubeconfig, timeout_ms, &result, err);
     }
-    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ANSWER_ARENA_MAX);
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, RESPONSE_ARENA_MAX);
     yyjson_doc *doc = NULL;
     if (r == TT_OK) {
         r = tt_json_read(arena, tt_buf_view(&result.body), &doc, err);
     }
     if (r == TT_OK) {
-        r = read_answer(options, yyjson_doc_get_root(doc), ret_answer, err);
+        r = read_response(options, yyjson_doc_get_root(doc), ret_response, err);
     }
     tt_buf_fini(&result.body);
     return r != TT_OK ? TT_WRAP(err, r, "--join") : TT_OK;

@@ -11,7 +11,7 @@
 
 #include "server/server_options.h"
 
-struct join_answer {
+struct join_response {
     char cluster_id[40];                      /* UUID format; "" if member_count is 0 */
     uint64_t member_id;                       /* ID of this server */
     struct tt_member members[TT_MEMBERS_MAX]; /* including this server */
@@ -20,7 +20,7 @@ struct join_answer {
 };
 /* Fetches the membership from options->join, a comma-separated list of https URLs. `timeout_ms`
  * covers all of them; 0 selects the client's default. */
-int join_ask(const struct server_options *options, uint64_t timeout_ms,
-             struct join_answer *ret_answer, struct tt_err *err) TT_MUST_USE;
+int join_fetch(const struct server_options *options, uint64_t timeout_ms,
+             struct join_response *ret_response, struct tt_err *err) TT_MUST_USE;
 
 #endif

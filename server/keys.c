@@ -39,8 +39,8 @@ static int find_salt(const struct server_options *options, char *ret_path, size_
                      struct tt_err *err)
 {
     char member[SALT_PATH_SIZE];
-    if (options->seal_salt != NULL) {
-        (void)snprintf(ret_path, size, "%s", options->seal_salt);
+    if (options->encryption_salt != NULL) {
+        (void)snprintf(ret_path, size, "%s", options->encryption_salt);
     } else {
         (void)snprintf(ret_path, size, "%s/seal.salt", options->data_dir);
     }
@@ -53,27 +53,27 @@ static int find_salt(const struct server_options *options, char *ret_path, size_
                        "salt file %s not found: copy the cluster's seal.salt (from \"tuttictl pki init\"); a new salt would derive a different key",
                        ret_path);
     }
-    int r = tt_dir_make(options->data_dir, 0700, err);
+    int r = tt_dir_create(options->data_dir, 0700, err);
     return r == TT_OK ? tt_seal_salt_create(ret_path, err) : r;
 }
 
 static int open_ring(struct server_keys *keys, const struct server_options *options,
                      struct tt_err *err)
 {
-    if (options->seal_key == NULL && options->seal_passphrase == NULL) {
+    if (options->encryption_key == NULL && options->encryption_passphrase == NULL) {
         return TT_OK;
     }
     keys->ring = tt_seal_ring_new();
-    if (options->seal_key != NULL) {
-        int r = tt_seal_ring_add_file(keys->ring, options->seal_key, err);
+    if (options->encryption_key != NULL) {
+        int r = tt_seal_ring_add_file(keys->ring, options->encryption_key, err);
         if (r == TT_OK) {
-            r = read_secret(options->seal_key, ROOT_FILE_SIZE_MAX, &keys->root, err);
+            r = read_secret(options->encryption_key, ROOT_FILE_SIZE_MAX, &keys->root, err);
         }
         return r != TT_OK ? TT_WRAP(err, r, "--encryption-key") : TT_OK;
     }
     char salt[SALT_PATH_SIZE];
     TT_AUTO(tt_secret) passphrase = NULL;
-    int r = read_secret(options->seal_passphrase, PASSPHRASE_SIZE_MAX, &passphrase, err);
+    int r = read_secret(options->encryption_passphrase, PASSPHRASE_SIZE_MAX, &passphrase, err);
     if (r == TT_OK) {
         r = find_salt(options, salt, sizeof salt, err);
     }
@@ -83,14 +83,14 @@ static int open_ring(struct server_keys *keys, const struct server_options *opti
     return r != TT_OK ? TT_WRAP(err, r, "--encryption-passphrase") : TT_OK;
 }
 
-static int open_item(const struct tt_pass_seal *seal, const struct tt_item *item,
+static int decrypt_item(const struct tt_pass_seal *seal, const struct tt_item *item,
                      struct tt_arena *arena, struct tt_str *ret_text, struct tt_err *err)
 {
     const struct server_keys *keys = seal->ctx;
     return tt_item_text(item, &keys->sealer, arena, ret_text, err);
 }
 
-static int close_value(const struct tt_pass_seal *seal, struct tt_str key, struct tt_value *value,
+static int encrypt_value(const struct tt_pass_seal *seal, struct tt_str key, struct tt_value *value,
                        struct tt_arena *arena, struct tt_err *err)
 {
     const struct server_keys *keys = seal->ctx;
@@ -106,8 +106,8 @@ int server_keys_new(const struct server_options *options, struct server_keys **r
         server_keys_free(keys);
         return r;
     }
-    tt_sealer_over_ring(&keys->sealer, keys->ring);
-    keys->pass_seal = (struct tt_pass_seal){open_item, close_value, keys};
+    tt_sealer_from_ring(&keys->sealer, keys->ring);
+    keys->pass_seal = (struct tt_pass_seal){decrypt_item, encrypt_value, keys};
     *ret_keys = keys;
     return TT_OK;
 }
@@ -139,7 +139,7 @@ const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys)
 
 /* Reports whether this server has the key of the first object in [range[0], range[1]). Sets
  * *ret_any if there is such an object. */
-static bool fits(const struct server_keys *keys, struct tt_version *version,
+static bool has_key_for(const struct server_keys *keys, struct tt_version *version,
                  const struct tt_str range[2], bool *ret_any, uint64_t *ret_missing)
 {
     TT_AUTO(tt_scan) scan = NULL;
@@ -157,7 +157,7 @@ static bool fits(const struct server_keys *keys, struct tt_version *version,
     return false;
 }
 
-bool server_keys_fit(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
+bool server_keys_match(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
                      uint64_t *ret_missing)
 {
     /* '0' follows '/' in the order of keys. */
@@ -166,10 +166,10 @@ bool server_keys_fit(const struct server_keys *keys, struct tt_version *version,
         {{"o/infra.tutti.dev/stackrevisions/", 33}, {"o/infra.tutti.dev/stackrevisions0", 33}},
         {{"o/infra.tutti.dev/stacks/", 25}, {"o/infra.tutti.dev/stacks0", 25}},
     };
-    bool fit = true;
+    bool matches = true;
     *ret_any = false;
-    for (size_t i = 0; fit && i < sizeof ranges / sizeof ranges[0]; i++) {
-        fit = fits(keys, version, ranges[i], ret_any, ret_missing);
+    for (size_t i = 0; matches && i < sizeof ranges / sizeof ranges[0]; i++) {
+        matches = has_key_for(keys, version, ranges[i], ret_any, ret_missing);
     }
-    return fit;
+    return matches;
 }

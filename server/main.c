@@ -16,19 +16,19 @@
 #include "server/reclaim.h"
 #include "server/server.h"
 
-enum { EXIT_USAGE = 2, FREED_KEPT_MS = 1000, PATH_SIZE = 4096 };
+enum { EXIT_USAGE = 2, PURGE_DELAY_MS = 1000, PATH_SIZE = 4096 };
 
 /* Sets how long the allocator retains freed memory. Such memory is usually reused soon, and
  * returning it to the kernel costs a page fault per page, plus one on the host of a virtual
  * machine. Memory freed during startup is not reused, so startup passes 0. */
-static void keep_freed_memory(long for_ms)
+static void set_purge_delay(long delay_ms)
 {
 #ifndef TT_MIMALLOC
-    (void)for_ms;
+    (void)delay_ms;
 #elif MI_MALLOC_VERSION >= 210
-    mi_option_set(mi_option_purge_delay, for_ms);
+    mi_option_set(mi_option_purge_delay, delay_ms);
 #else
-    mi_option_set(mi_option_decommit_delay, for_ms);
+    mi_option_set(mi_option_decommit_delay, delay_ms);
 #endif
 }
 
@@ -64,11 +64,11 @@ static void usage(struct tt_buf *buf)
                   "Use tuttictl to manage a cluster.\n");
 }
 
-static int report(const char *what, const struct tt_err *err)
+static int report(const char *command, const struct tt_err *err)
 {
     char text[2048];
     (void)tt_err_format(err, text, sizeof text);
-    (void)fprintf(stderr, "tuttid %s: %s\n", what, text);
+    (void)fprintf(stderr, "tuttid %s: %s\n", command, text);
     return tt_err_exit_code(err->code);
 }
 
@@ -89,8 +89,8 @@ static int run_server(int argc, char **argv)
     if (r == TT_OK) {
         r = server_new(&options, &server, &err);
     }
-    keep_freed_memory(FREED_KEPT_MS);
-    server_shed();
+    set_purge_delay(PURGE_DELAY_MS);
+    server_release_memory();
     if (r == TT_OK) {
         r = server_run(server, &err);
     }
@@ -120,13 +120,13 @@ static int run_node(char **argv)
     return report(argv[1], &err);
 }
 
-static int run_offline(const char *what, int (*run)(int, char **, struct tt_err *), int argc,
+static int run_offline(const char *command, int (*run)(int, char **, struct tt_err *), int argc,
                        char **argv)
 {
     struct tt_err err;
     tt_err_init(&err);
-    tt_log_setup(STDERR_FILENO, TT_LOG_WARN, what);
-    return run(argc, argv, &err) != TT_OK ? report(what, &err) : 0;
+    tt_log_setup(STDERR_FILENO, TT_LOG_WARN, command);
+    return run(argc, argv, &err) != TT_OK ? report(command, &err) : 0;
 }
 
 int main(int argc, char **argv)
@@ -135,7 +135,7 @@ int main(int argc, char **argv)
     if (tt_str_eq(command, TT_STR("guard"))) {
         return tt_guard_run(argc - 2, argv + 2); /* internal; started by servers */
     }
-    keep_freed_memory(0);
+    set_purge_delay(0);
     if (tt_str_eq(command, TT_STR("server"))) {
         return run_server(argc - 2, argv + 2);
     }

@@ -19,7 +19,7 @@ uint64_t offline_term(uint64_t last_term)
     return tt_u64_max(last_term + TERM_JUMP, tt_clock_wall_ms(tt_clock_real()) / 1000);
 }
 
-struct tt_bytes *offline_leap(void)
+struct tt_bytes *offline_bump_command(void)
 {
     TT_AUTO_BUF struct tt_buf tokens;
     tt_buf_init(&tokens, TT_KEY_SIZE_MAX);
@@ -28,6 +28,6 @@ struct tt_bytes *offline_leap(void)
     uint64_t now_us = tt_clock_wall_ms(tt_clock_real()) * 1000;
     const struct tt_leap leap = {.by = REVISION_JUMP,
                                  .at_least = tt_u64_min(now_us, REVISION_FLOOR),
-                                 .forget = tt_buf_view(&tokens)};
+                                 .delete_prefix = tt_buf_view(&tokens)};
     return tt_command_leap(&leap);
 }

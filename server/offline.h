@@ -18,7 +18,7 @@
 uint64_t offline_term(uint64_t last_term);
 /* Returns the new cluster's first store command, which advances the revision and deletes all join
  * tokens. */
-struct tt_bytes *offline_leap(void);
+struct tt_bytes *offline_bump_command(void);
 
 int offline_restore(int argc, char **argv, struct tt_err *err) TT_MUST_USE;
 int offline_recover(int argc, char **argv, struct tt_err *err) TT_MUST_USE;

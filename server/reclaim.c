@@ -13,7 +13,7 @@
 enum { SHARE_PERCENT = 15, TRIM_MS = 60000 };
 /* Twice the free space below which the log rejects growth. base/cold.c also reserves space for
  * snapshots. */
-#define DISK_SPARE (UINT64_C(512) << 20)
+#define DISK_RESERVE (UINT64_C(512) << 20)
 
 struct reclaim_work {
     struct tt_work work;     /* has no `done`: the item frees itself */
@@ -28,7 +28,7 @@ static void run(struct tt_work *work)
     tt_free(item);
 }
 
-static void hand_over(struct tt_store_reclaimer *base, struct tt_version *dead)
+static void submit_version(struct tt_store_reclaimer *base, struct tt_version *dead)
 {
     struct server_reclaimer *reclaimer = TT_CONTAINER_OF(base, struct server_reclaimer, base);
     struct reclaim_work *item = TT_NEW(struct reclaim_work);
@@ -52,9 +52,9 @@ void server_reclaimer_init(struct server_reclaimer *reclaimer, struct tt_pool *p
     reclaimer->pool = pool;
     reclaimer->pace = tt_pace_new(SHARE_PERCENT);
     const struct tt_cold_config cold = {
-        .dir = data_dir, .pool = pool, .pace = reclaimer->pace, .disk_spare = DISK_SPARE};
+        .dir = data_dir, .pool = pool, .pace = reclaimer->pace, .disk_reserve = DISK_RESERVE};
     reclaimer->base = (struct tt_store_reclaimer){
-        .hand_over = hand_over, .cold = tt_cold_new(&cold), .is_cold = is_cold};
+        .offload = submit_version, .cold = tt_cold_new(&cold), .is_cold = is_cold};
 }
 
 /* Cold values need trimming because snapshots, new leaders and lists read all of them. */
@@ -70,36 +70,36 @@ void server_reclaimer_tick(struct server_reclaimer *reclaimer)
 
 /* Drops the read-only pages of a loaded object. They are identical to its file, from which any page
  * that is still needed is faulted back in. */
-static int shed_object(struct dl_phdr_info *object, size_t size, void *ctx)
+static int drop_object_pages(struct dl_phdr_info *object, size_t size, void *ctx)
 {
     (void)size, (void)ctx;
     const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
     for (size_t i = 0; i < object->dlpi_phnum; i++) {
-        const ElfW(Phdr) *part = &object->dlpi_phdr[i];
-        if (part->p_type == PT_LOAD && (part->p_flags & PF_W) == 0) {
-            uintptr_t start = object->dlpi_addr + part->p_vaddr, from = start & ~(page - 1);
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+        if (segment->p_type == PT_LOAD && (segment->p_flags & PF_W) == 0) {
+            uintptr_t start = object->dlpi_addr + segment->p_vaddr, from = start & ~(page - 1);
             /* If the kernel declines, the pages stay resident. */
-            (void)madvise((void *)from, start + part->p_memsz - from, MADV_DONTNEED);
+            (void)madvise((void *)from, start + segment->p_memsz - from, MADV_DONTNEED);
         }
     }
     return 0;
 }
 
-void server_shed(void)
+void server_release_memory(void)
 {
-    tt_large_give_back();
-    (void)dl_iterate_phdr(shed_object, NULL); /* drop_object_pages always returns 0 */
+    tt_large_trim();
+    (void)dl_iterate_phdr(drop_object_pages, NULL); /* drop_object_pages always returns 0 */
 }
 
 void server_reclaimer_settle(struct server_reclaimer *reclaimer)
 {
     if (!reclaimer->is_settled) {
         reclaimer->is_settled = true;
-        server_shed();
+        server_release_memory();
     }
 }
 
-void server_reclaimer_hurry(struct server_reclaimer *reclaimer)
+void server_reclaimer_unthrottle(struct server_reclaimer *reclaimer)
 {
     if (reclaimer->pace != NULL) {
         tt_pace_cancel(reclaimer->pace);

@@ -27,9 +27,9 @@ void server_reclaimer_tick(struct server_reclaimer *reclaimer);
 void server_reclaimer_settle(struct server_reclaimer *reclaimer);
 /* Returns free blocks and the read-only pages of the executable and its libraries to the kernel.
  * Pages that are still used are faulted back in. */
-void server_shed(void);
+void server_release_memory(void);
 /* Stops throttling, for shutdown. Like server_reclaimer_fini, it accepts a zeroed struct. */
-void server_reclaimer_hurry(struct server_reclaimer *reclaimer);
+void server_reclaimer_unthrottle(struct server_reclaimer *reclaimer);
 /* Frees the reclaimer's resources. Call it after the pool has been freed. */
 void server_reclaimer_fini(struct server_reclaimer *reclaimer);
 

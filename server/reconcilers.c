@@ -16,14 +16,14 @@ enum { DOMAIN_COUNT = sizeof domains / sizeof domains[0] };
 
 struct engine_settings {
     const char *name; /* thread name */
-    uint32_t rest_ms; /* see struct tt_engine_config; suits engines whose work takes far longer */
+    uint32_t sync_interval_ms; /* see struct tt_engine_config; suits engines whose work takes far longer */
     bool has_effects;
 };
 static const struct engine_settings settings[TT_ENGINE_COUNT] = {
     [TT_ENGINE_MAIN] = {.name = "reconcile"},
-    [TT_ENGINE_INFRASTRUCTURE] = {.name = "infrastructure", .rest_ms = 5, .has_effects = true},
-    [TT_ENGINE_WORKFLOWS] = {.name = "workflows", .rest_ms = 1},
-    [TT_ENGINE_SITES] = {.name = "sites", .rest_ms = 5},
+    [TT_ENGINE_INFRASTRUCTURE] = {.name = "infrastructure", .sync_interval_ms = 5, .has_effects = true},
+    [TT_ENGINE_WORKFLOWS] = {.name = "workflows", .sync_interval_ms = 1},
+    [TT_ENGINE_SITES] = {.name = "sites", .sync_interval_ms = 5},
 };
 
 static int start_effects(struct server_reconcilers *reconcilers,
@@ -82,7 +82,7 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
         struct server_engine *engine = &reconcilers->engines[id];
         struct tt_engine_config config = *common;
         config.name = settings[id].name;
-        config.rest_ms = settings[id].rest_ms;
+        config.sync_interval_ms = settings[id].sync_interval_ms;
         config.effects = settings[id].has_effects ? reconcilers->effects : NULL;
         config.controllers = engine->controllers;
         config.controller_count = engine->controller_count;

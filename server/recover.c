@@ -26,7 +26,7 @@ enum { OPTION_COUNT = 5, WORDS_MAX = 64 };
 struct recovery {
     const char *data_dir;                /* borrowed from argv */
     const char *peer_address;            /* NULL: unchanged */
-    bool show;                           /* --dry-run */
+    bool is_dry_run;                           /* --dry-run */
     bool help;
     struct tt_datadir *datadir;          /* owned; locked while open */
     struct tt_wal *wal;                  /* owned */
@@ -43,7 +43,7 @@ static int parse(struct recovery *recovery, int argc, char **argv, struct tt_err
          "Data directory of a stopped server (required)"},
         {"peer-address", 0, TT_OPTION_STRING, &recovery->peer_address, "HOST:PORT",
          "Address at which other servers reach this server (default: unchanged)"},
-        {"dry-run", 0, TT_OPTION_FLAG, &recovery->show, NULL,
+        {"dry-run", 0, TT_OPTION_FLAG, &recovery->is_dry_run, NULL,
          "Print the position of the server's log without changing anything"},
         TT_OPTION_ALIAS_OF("show", "dry-run"),
         {"help", 'h', TT_OPTION_FLAG, &recovery->help, NULL, "Show this help"},
@@ -170,11 +170,11 @@ static int append_config(struct recovery *recovery, const struct tt_member *surv
     if (r != TT_OK) {
         return r;
     }
-    struct tt_bytes *command = offline_leap();
-    struct tt_bytes *leap = tt_node_store_entry(tt_str((const char *)command->ptr, command->size));
+    struct tt_bytes *command = offline_bump_command();
+    struct tt_bytes *bump = tt_node_store_entry(tt_str((const char *)command->ptr, command->size));
     const struct tt_wal_entry entries[] = {
         {.index = plan.index, .term = plan.term, .type = RAFT_CHANGE, .payload = plan.config},
-        {.index = plan.index + 1, .term = plan.term, .type = RAFT_COMMAND, .payload = leap},
+        {.index = plan.index + 1, .term = plan.term, .type = RAFT_COMMAND, .payload = bump},
     };
     r = tt_wal_stage_hard_state(recovery->wal, plan.term, survivor->id, err);
     for (size_t i = 0; r == TT_OK && i < sizeof entries / sizeof entries[0]; i++) {
@@ -185,11 +185,11 @@ static int append_config(struct recovery *recovery, const struct tt_member *surv
     }
     tt_bytes_unref(plan.config);
     tt_bytes_unref(command);
-    tt_bytes_unref(leap);
+    tt_bytes_unref(bump);
     return r;
 }
 
-static int change(struct recovery *recovery, struct tt_err *err)
+static int rewrite_membership(struct recovery *recovery, struct tt_err *err)
 {
     const struct tt_member *self = tt_membership_get(&recovery->last, recovery->identity.member_id);
     if (self == NULL || self->role == TT_ROLE_SPARE) {
@@ -239,10 +239,10 @@ int offline_recover(int argc, char **argv, struct tt_err *err)
     if (r == TT_OK) {
         print_state(&recovery);
     }
-    if (r == TT_OK && !recovery.show) {
-        r = change(&recovery, err);
+    if (r == TT_OK && !recovery.is_dry_run) {
+        r = rewrite_membership(&recovery, err);
     }
-    if (r == TT_OK && !recovery.show) {
+    if (r == TT_OK && !recovery.is_dry_run) {
         (void)printf("%s is now the only server of the new cluster %s\n"
 "next: start it as before; delete the data directories of the other servers and\n"
 "add them as new members (tuttictl cluster add, tuttid server --join)\n",

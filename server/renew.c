@@ -19,7 +19,7 @@
 
 enum { CERT_MODE = 0644 };
 
-static int reissue(const struct server_options *options, struct tt_str present,
+static int reissue(const struct server_options *options, struct tt_str current,
                    const struct tt_pki_info *info, uint64_t wall_ms, struct tt_err *err)
 {
     TT_AUTO(tt_pki_ca) ca = NULL;
@@ -29,12 +29,12 @@ static int reissue(const struct server_options *options, struct tt_str present,
     const struct tt_pki_subject subject = {.role = info->identity.role,
                                            .name = info->identity.name,
                                            .hosts = hosts,
-                                           .validity_s = tt_pki_successor_s(&info->identity),
+                                           .validity_s = tt_pki_renewal_validity_s(&info->identity),
                                            .store_id = info->identity.issued_store_id,
                                            .revision = info->identity.issued_revision};
     r = r == TT_OK ? tt_pki_ca_load(options->ca, options->ca_key, &ca, err) : r;
     if (r == TT_OK) {
-        r = tt_pki_reissue(ca, present, &subject, wall_ms, &renewed, err);
+        r = tt_pki_reissue(ca, current, &subject, wall_ms, &renewed, err);
     }
     if (r == TT_OK) {
         r = tt_file_write_atomic(options->cert, tt_buf_view(&renewed), CERT_MODE, err);
@@ -44,21 +44,21 @@ static int reissue(const struct server_options *options, struct tt_str present,
 }
 
 int server_renew_if_due(const struct server_options *options,
-                        const struct server_renew_basis *basis, bool *ret_renewed,
-                        uint64_t *ret_look_every_ms, struct tt_err *err)
+                        const struct server_renew_input *input, bool *ret_renewed,
+                        uint64_t *ret_interval_ms, struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf present = {0};
+    TT_AUTO_BUF struct tt_buf current = {0};
     struct tt_pki_info info = {.identity.issued_ms = 0};
-    int r = tt_file_read(options->cert, TT_PKI_PEM_SIZE_MAX, &present, err);
+    int r = tt_file_read(options->cert, TT_PKI_PEM_SIZE_MAX, &current, err);
     if (r == TT_OK) {
-        r = tt_pki_cert_info(tt_buf_view(&present), &info, err);
+        r = tt_pki_cert_info(tt_buf_view(&current), &info, err);
     }
-    *ret_look_every_ms = tt_pki_look_every_ms(&info.identity);
-    if (r != TT_OK || basis->wall_ms < tt_pki_renew_at_ms(&info.identity)) {
+    *ret_interval_ms = tt_pki_check_interval_ms(&info.identity);
+    if (r != TT_OK || input->wall_ms < tt_pki_renew_at_ms(&info.identity)) {
         *ret_renewed = false;
         return r;
     }
-    if (tt_tls_context_is_revoked(basis->tls, &info.identity)) {
+    if (tt_tls_context_is_revoked(input->tls, &info.identity)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is revoked; to keep this server, run \"tuttictl pki token server --name %s\", then \"tuttictl pki join\" on this host to replace %s",
                        info.identity.uri, info.identity.name, options->cert);
@@ -68,10 +68,10 @@ int server_renew_if_due(const struct server_options *options,
         (void)tt_time_format(info.not_after_ms, end);
         return TT_FAIL(err, TT_EUNAVAILABLE,
                        "%s %s at %s and --ca-key is not set: replace it using \"tuttictl pki issue server %s\" or \"pki join\"",
-                       options->cert, basis->wall_ms < info.not_after_ms ? "ends" : "ended", end,
+                       options->cert, input->wall_ms < info.not_after_ms ? "ends" : "ended", end,
                        info.identity.name);
     }
-    r = reissue(options, tt_buf_view(&present), &info, basis->wall_ms, err);
+    r = reissue(options, tt_buf_view(&current), &info, input->wall_ms, err);
     *ret_renewed = r == TT_OK;
     return r;
 }
@@ -82,7 +82,7 @@ static void run(struct tt_work *work)
     struct tt_err err;
     bool renewed = false;
     tt_err_init(&err);
-    if (server_renew_if_due(renewal->options, &renewal->basis, &renewed, &renewal->look_every_ms,
+    if (server_renew_if_due(renewal->options, &renewal->input, &renewed, &renewal->interval_ms,
                             &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "server", "cannot renew the server certificate", TT_F_ERR(&err));
     } else if (renewed) {
@@ -93,9 +93,9 @@ static void run(struct tt_work *work)
 static void done(struct tt_work *work)
 {
     struct server_renewal *renewal = TT_CONTAINER_OF(work, struct server_renewal, work);
-    renewal->out = false;
-    renewal->due_ms = renewal->look_again ? 0 : renewal->looked_ms + renewal->look_every_ms;
-    renewal->look_again = false;
+    renewal->is_running = false;
+    renewal->due_ms = renewal->needs_recheck ? 0 : renewal->checked_ms + renewal->interval_ms;
+    renewal->needs_recheck = false;
 }
 
 void server_renewal_init(struct server_renewal *renewal, const struct server_options *options,
@@ -107,20 +107,20 @@ void server_renewal_init(struct server_renewal *renewal, const struct server_opt
 
 bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms)
 {
-    return !renewal->out && now_ms >= renewal->due_ms;
+    return !renewal->is_running && now_ms >= renewal->due_ms;
 }
 
-void server_renewal_look(struct server_renewal *renewal, const struct server_renew_basis *basis,
+void server_renewal_check(struct server_renewal *renewal, const struct server_renew_input *input,
                          uint64_t now_ms)
 {
     TT_ASSERT(server_renewal_is_due(renewal, now_ms));
-    renewal->basis = *basis;
-    renewal->looked_ms = now_ms;
-    renewal->out = tt_pool_submit(renewal->pool, &renewal->work) == TT_OK; /* if the pool is full, retry at the next tick */
+    renewal->input = *input;
+    renewal->checked_ms = now_ms;
+    renewal->is_running = tt_pool_submit(renewal->pool, &renewal->work) == TT_OK; /* if the pool is full, retry at the next tick */
 }
 
-void server_renewal_look_soon(struct server_renewal *renewal)
+void server_renewal_check_soon(struct server_renewal *renewal)
 {
     renewal->due_ms = 0;
-    renewal->look_again = renewal->out;
+    renewal->needs_recheck = renewal->is_running;
 }

@@ -11,7 +11,7 @@
 #include "server/server_options.h"
 
 /* The inputs of a renewal other than the files. */
-struct server_renew_basis {
+struct server_renew_input {
     struct tt_tls_context *tls; /* borrowed; provides the revocation list */
     uint64_t wall_ms;           /* Unix time when the work was submitted */
 };
@@ -19,12 +19,12 @@ struct server_renewal {
     struct tt_work work;                  /* on the pool while `is_running` */
     const struct server_options *options; /* borrowed */
     struct tt_pool *pool;                 /* borrowed */
-    struct server_renew_basis basis;      /* inputs of the running check */
+    struct server_renew_input input;      /* inputs of the running check */
     uint64_t due_ms;                      /* monotonic; time of the next check */
-    uint64_t looked_ms;                   /* monotonic; time of the last check */
-    uint64_t look_every_ms;               /* depends on the certificate's lifetime */
-    bool out;                             /* a check is on the pool */
-    bool look_again;                      /* the certificate was replaced during the check */
+    uint64_t checked_ms;                   /* monotonic; time of the last check */
+    uint64_t interval_ms;               /* depends on the certificate's lifetime */
+    bool is_running;                             /* a check is on the pool */
+    bool needs_recheck;                      /* the certificate was replaced during the check */
 };
 void server_renewal_init(struct server_renewal *renewal, const struct server_options *options,
                          struct tt_pool *pool, struct tt_mailbox *reply);
@@ -33,15 +33,15 @@ void server_renewal_init(struct server_renewal *renewal, const struct server_opt
 bool server_renewal_is_due(const struct server_renewal *renewal, uint64_t now_ms);
 /* server_renewal_check_soon makes a check due because the certificate was replaced.
  * server_renewal_check starts a check that is due. */
-void server_renewal_look_soon(struct server_renewal *renewal);
-void server_renewal_look(struct server_renewal *renewal, const struct server_renew_basis *basis,
+void server_renewal_check_soon(struct server_renewal *renewal);
+void server_renewal_check(struct server_renewal *renewal, const struct server_renew_input *input,
                          uint64_t now_ms);
 
 /* Checks the certificate and renews it if it is due; blocks. Always sets *ret_interval_ms, and sets
  * *ret_renewed if the file was replaced. If renewal is due, returns TT_EUNAVAILABLE without
  * --ca-key and TT_EFORBIDDEN if the certificate is revoked. */
 int server_renew_if_due(const struct server_options *options,
-                        const struct server_renew_basis *basis, bool *ret_renewed,
-                        uint64_t *ret_look_every_ms, struct tt_err *err) TT_MUST_USE;
+                        const struct server_renew_input *input, bool *ret_renewed,
+                        uint64_t *ret_interval_ms, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -25,7 +25,7 @@
 #include "store/store.h"
 #include "store/version.h"
 
-enum { OPTION_COUNT = 6, PIECE_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX = 4096 };
+enum { OPTION_COUNT = 6, CHUNK_SIZE = 256 << 10, WORDS_MAX = 64, HEADER_SIZE_MAX = 4096 };
 
 struct restore {
     /* Options, borrowed from argv. */
@@ -34,7 +34,7 @@ struct restore {
     bool help;
     uint64_t term;                       /* term of the new cluster's first snapshot */
     char created[TT_TIME_TEXT_SIZE];     /* creation time of the backup */
-    char *building;                      /* DIR.restoring */
+    char *staging_dir;                      /* DIR.restoring */
     struct tt_store *store;              /* owned; loaded from the backup */
     struct tt_datadir_identity identity; /* identity of the new cluster's first server */
 };
@@ -82,12 +82,12 @@ static int parse(struct restore *restore, int argc, char **argv, struct tt_err *
 
 static int check_file(struct restore *restore, struct tt_err *err)
 {
-    struct ctl_stream_facts facts;
+    struct ctl_stream_info info;
     TT_AUTO_BUF struct tt_buf header;
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
     yyjson_doc *doc = NULL;
     tt_buf_init(&header, HEADER_SIZE_MAX);
-    int r = ctl_backup_verify(restore->from, &facts, &header, err);
+    int r = ctl_backup_verify(restore->from, &info, &header, err);
     if (r == TT_OK) {
         r = tt_json_read(arena, tt_buf_view(&header), &doc, err);
     }
@@ -117,26 +117,26 @@ static int feed_stream(struct tt_snapshot_reader *reader, FILE *file, struct tt_
         return TT_FAIL_ERRNO(err, errno, "read the backup");
     }
     long left = ftell(file) - CTL_BACKUP_TRAILER_SIZE - begin;
-    TT_AUTO_FREE char *piece = tt_xmalloc(PIECE_SIZE);
+    TT_AUTO_FREE char *chunk = tt_xmalloc(CHUNK_SIZE);
     int r = left > 0 && fseek(file, begin, SEEK_SET) == 0
                 ? TT_OK
                 : TT_FAIL(err, TT_ECORRUPT, "the backup is empty");
     while (r == TT_OK && left > 0) {
-        size_t wanted = left < PIECE_SIZE ? (size_t)left : PIECE_SIZE;
-        if (fread(piece, 1, wanted, file) != wanted) {
+        size_t size = left < CHUNK_SIZE ? (size_t)left : CHUNK_SIZE;
+        if (fread(chunk, 1, size, file) != size) {
             return TT_FAIL(err, TT_EIO, "cannot read the backup");
         }
-        left -= (long)wanted;
-        r = tt_snapshot_reader_feed(reader, tt_str(piece, wanted), err);
+        left -= (long)size;
+        r = tt_snapshot_reader_feed(reader, tt_str(chunk, size), err);
     }
     return r == TT_OK ? tt_snapshot_reader_finish(reader, err) : r;
 }
 
 /* Advances the revision past any that the old cluster can have reached. */
-static int leap(struct restore *restore, struct tt_err *err)
+static int bump_revision(struct restore *restore, struct tt_err *err)
 {
     TT_AUTO(tt_version) version = tt_store_version(restore->store);
-    struct tt_bytes *command = offline_leap();
+    struct tt_bytes *command = offline_bump_command();
     struct tt_apply_result result;
     int r = tt_store_apply(restore->store, tt_version_index(version) + 1,
                            tt_str((const char *)command->ptr, command->size), &result, err);
@@ -154,7 +154,7 @@ static int load_store(struct restore *restore, struct tt_err *err)
     TT_AUTO(tt_snapshot_reader) reader = tt_snapshot_reader_new(restore->store);
     int r = feed_stream(reader, file, err);
     (void)fclose(file); /* opened read-only */
-    return r != TT_OK ? TT_WRAP(err, r, "%s", restore->from) : leap(restore, err);
+    return r != TT_OK ? TT_WRAP(err, r, "%s", restore->from) : bump_revision(restore, err);
 }
 
 /* ---- the member ---- */
@@ -163,15 +163,15 @@ static int write_stream(struct tt_version *version, struct tt_snapshot_file_writ
                         struct tt_err *err)
 {
     TT_AUTO(tt_snapshot_writer) writer = tt_snapshot_writer_new(version);
-    TT_AUTO_BUF struct tt_buf piece;
+    TT_AUTO_BUF struct tt_buf chunk;
     bool done = false;
     int r = TT_OK;
-    tt_buf_init(&piece, 4 << 20);
+    tt_buf_init(&chunk, 4 << 20);
     while (r == TT_OK && !done) {
-        tt_buf_reset(&piece);
-        r = tt_snapshot_writer_next(writer, PIECE_SIZE, &piece, &done, err);
+        tt_buf_reset(&chunk);
+        r = tt_snapshot_writer_next(writer, CHUNK_SIZE, &chunk, &done, err);
         if (r == TT_OK) {
-            r = tt_snapshot_file_append(file, tt_buf_view(&piece), err);
+            r = tt_snapshot_file_append(file, tt_buf_view(&chunk), err);
         }
     }
     return r;
@@ -180,13 +180,13 @@ static int write_stream(struct tt_version *version, struct tt_snapshot_file_writ
 static int write_snapshot(struct restore *restore, const struct tt_datadir *datadir,
                           struct tt_snapshot_handle *ret, struct tt_err *err)
 {
-    struct tt_membership alone = {.count = 1};
-    struct tt_member *self = &alone.members[0];
+    struct tt_membership membership = {.count = 1};
+    struct tt_member *self = &membership.members[0];
     *self = (struct tt_member){.id = restore->member_id, .role = TT_ROLE_VOTER};
     (void)snprintf(self->name, sizeof self->name, "%s", restore->name);
     (void)snprintf(self->peer_address, sizeof self->peer_address, "%s", restore->peer_address);
     struct tt_bytes *config = NULL;
-    int r = tt_membership_encode(&alone, &config, err);
+    int r = tt_membership_encode(&membership, &config, err);
     if (r != TT_OK) {
         return r;
     }
@@ -238,7 +238,7 @@ static int build(struct restore *restore, struct tt_err *err)
     TT_AUTO(tt_datadir) datadir = NULL;
     struct tt_snapshot_handle handle;
     struct tt_datadir_bootstrap bootstrap = {.identity = restore->identity};
-    int r = tt_datadir_open(tt_disk_system(), restore->building, true, &datadir, err);
+    int r = tt_datadir_open(tt_disk_system(), restore->staging_dir, true, &datadir, err);
     if (r == TT_OK) {
         r = tt_datadir_bootstrap(datadir, &bootstrap, err);
     }
@@ -249,20 +249,20 @@ static int build(struct restore *restore, struct tt_err *err)
 }
 
 /* Renames the staging directory to DIR, which may exist if it is empty. */
-static int put_in_place(struct restore *restore, struct tt_err *err)
+static int commit_directory(struct restore *restore, struct tt_err *err)
 {
     if (rmdir(restore->data_dir) != 0 && errno != ENOENT) {
         return TT_FAIL(err, TT_EEXISTS, "%s is not empty: restore does not overwrite existing data",
                        restore->data_dir);
     }
-    if (rename(restore->building, restore->data_dir) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "rename %s", restore->building);
+    if (rename(restore->staging_dir, restore->data_dir) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "rename %s", restore->staging_dir);
     }
     TT_AUTO_FREE char *parent = tt_xasprintf("%s/..", restore->data_dir);
     return tt_dir_sync(parent, err);
 }
 
-static int name_member(struct restore *restore, struct tt_err *err)
+static int init_identity(struct restore *restore, struct tt_err *err)
 {
     struct tt_datadir_identity *identity = &restore->identity;
     char uuid[TT_UUID_TEXT_SIZE];
@@ -275,9 +275,9 @@ static int name_member(struct restore *restore, struct tt_err *err)
                 : TT_FAIL(err, TT_EBADREQUEST, "--name or --peer-address is too long");
 }
 
-static int carry_out(struct restore *restore, struct tt_err *err)
+static int run_restore(struct restore *restore, struct tt_err *err)
 {
-    int r = name_member(restore, err);
+    int r = init_identity(restore, err);
     if (r == TT_OK) {
         r = check_file(restore, err);
     }
@@ -285,12 +285,12 @@ static int carry_out(struct restore *restore, struct tt_err *err)
         r = load_store(restore, err);
     }
     if (r == TT_OK) {
-        r = tt_dir_remove_tree(restore->building, err);
+        r = tt_dir_remove_tree(restore->staging_dir, err);
     }
     if (r == TT_OK) {
         r = build(restore, err);
     }
-    return r == TT_OK ? put_in_place(restore, err) : r;
+    return r == TT_OK ? commit_directory(restore, err) : r;
 }
 
 int offline_restore(int argc, char **argv, struct tt_err *err)
@@ -300,9 +300,9 @@ int offline_restore(int argc, char **argv, struct tt_err *err)
     if (r != TT_OK || restore.help) {
         return r;
     }
-    restore.building = tt_xasprintf("%s.restoring", restore.data_dir);
+    restore.staging_dir = tt_xasprintf("%s.restoring", restore.data_dir);
     restore.store = tt_store_new();
-    r = carry_out(&restore, err);
+    r = run_restore(&restore, err);
     if (r == TT_OK) {
         TT_AUTO(tt_version) version = tt_store_version(restore.store);
         (void)printf("%s: restored %s as the first server of the new cluster %s, at revision %" PRIu64 "\n"
@@ -315,6 +315,6 @@ int offline_restore(int argc, char **argv, struct tt_err *err)
                      tt_version_revision(version), restore.created);
     }
     tt_store_free(restore.store);
-    tt_free(restore.building);
+    tt_free(restore.staging_dir);
     return r;
 }

@@ -70,7 +70,7 @@ struct server {
     struct api_thread threads[TT_API_WORKERS_MAX]; /* [0, thread_count) */
     size_t thread_count;                           /* the last may be partially initialised */
     size_t threads_closed;     /* main loop only; it ends at thread_count */
-    struct tt_cell *authority; /* owned; contents of --ca, for every namespace */
+    struct tt_cell *ca_bundle; /* owned; contents of --ca, for every namespace */
     struct server_reconcilers reconcilers;
     char actor[256];        /* this server's SPIFFE URI; author of its own writes */
     char cluster[64];       /* SPIFFE trust domain, from the certificate */
@@ -79,7 +79,7 @@ struct server {
     uv_signal_t signals[3]; /* SIGTERM, SIGINT, SIGHUP */
     struct tt_timer tick;   /* periodic checks; every second, faster at startup */
     struct tt_propose_op seed; /* proposal of the bootstrap objects */
-    bool seed_out;             /* `seed` is in flight */
+    bool is_seeding;             /* `seed` is in flight */
     bool keys_checked;         /* the root key was checked against the store */
 };
 
@@ -110,7 +110,7 @@ static int open_tls(struct server *server, struct tt_err *err)
     const struct server_options *o = &server->options;
     int r = new_context(o, "h2,http/1.1", true, TT_TLS_CLIENT_OPTIONAL, &server->api_tls, err);
     if (r == TT_OK) {
-        r = new_context(o, TT_TRANSPORT_ALPN, true, TT_TLS_CLIENT_JUDGED, &server->peer_server_tls,
+        r = new_context(o, TT_TRANSPORT_ALPN, true, TT_TLS_CLIENT_OWNER_CHECKS, &server->peer_server_tls,
                         err);
     }
     if (r == TT_OK) {
@@ -184,9 +184,9 @@ static bool is_new_joiner(const struct server_options *o)
 static int open_replica(struct server *server, struct tt_err *err)
 {
     const struct server_options *o = &server->options;
-    struct join_answer join = {.member_count = 0};
+    struct join_response join = {.member_count = 0};
     if (is_new_joiner(o)) {
-        int r = join_ask(o, 0, &join, err);
+        int r = join_fetch(o, 0, &join, err);
         if (r != TT_OK) {
             return r;
         }
@@ -254,7 +254,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
         {"written", "Events written by this server's controllers.", stats.written},
         {"dropped", "Events from this server's controllers that were dropped.", stats.dropped},
         {"quieted", "Repeated Events that were only counted because of the per-object rate limit.",
-         stats.quieted},
+         stats.throttled},
     };
     for (size_t i = 0; i < sizeof counters / sizeof counters[0]; i++) {
         tt_buf_printf(buf,
@@ -264,8 +264,8 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                       counters[i].value);
     }
     uint64_t end_s = 0;
-    uint64_t authority_end_s = 0;
-    tt_tls_context_ends(server->api_tls, &end_s, &authority_end_s);
+    uint64_t ca_end_s = 0;
+    tt_tls_context_expiry(server->api_tls, &end_s, &ca_end_s);
     tt_buf_printf(buf,
                   "# HELP tutti_certificate_expiration_timestamp_seconds Server cert expiry.\n"
                   "# TYPE tutti_certificate_expiration_timestamp_seconds gauge\n"
@@ -273,7 +273,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# HELP tutti_ca_expiration_timestamp_seconds CA certificate expiry.\n"
                   "# TYPE tutti_ca_expiration_timestamp_seconds gauge\n"
                   "tutti_ca_expiration_timestamp_seconds %" PRIu64 "\n",
-                  end_s, authority_end_s);
+                  end_s, ca_end_s);
 }
 
 static int open_webhooks(struct server *server, struct tt_err *err)
@@ -290,7 +290,7 @@ static int open_api(struct server *server, struct tt_err *err)
         .registry = server->registry,
         .proposer = tt_replica_proposer(server->replica),
         .cluster = tt_replica_cluster(server->replica),
-        .forecaster = tt_effects_forecaster(server->reconcilers.effects),
+        .previewer = tt_effects_previewer(server->reconcilers.effects),
         .clock = tt_clock_real(),
         .sealer = server_keys_sealer(server->keys),
         .seal_key = server_keys_root(server->keys),
@@ -319,15 +319,15 @@ static int open_api(struct server *server, struct tt_err *err)
         return TT_WRAP(err, r, "--workflow-listen %s", server->options.workflow_listen);
     }
     server->api = tt_api_new(&config);
-    uint64_t wanted = server->options.api_threads;
-    if (wanted == 0) {
+    uint64_t count = server->options.api_threads;
+    if (count == 0) {
         long cores = sysconf(_SC_NPROCESSORS_ONLN);
-        wanted = cores > 0 ? (uint64_t)cores : 1;
+        count = cores > 0 ? (uint64_t)cores : 1;
     }
-    wanted = tt_u64_min(wanted, TT_API_WORKERS_MAX);
-    uint64_t listeners = wanted * (server->options.workflow_listen != NULL ? 2 : 1);
+    count = tt_u64_min(count, TT_API_WORKERS_MAX);
+    uint64_t listeners = count * (server->options.workflow_listen != NULL ? 2 : 1);
     const struct server_share share = server_share(server_descriptors(), listeners);
-    while (r == TT_OK && server->thread_count < wanted) {
+    while (r == TT_OK && server->thread_count < count) {
         r = open_thread(server, &server->threads[server->thread_count++], &share, err);
     }
     return r;
@@ -335,8 +335,8 @@ static int open_api(struct server *server, struct tt_err *err)
 
 static int open_reconcilers(struct server *server, struct tt_err *err)
 {
-    server->authority = server_authority_new();
-    server_authority_read(server->authority, server->options.ca);
+    server->ca_bundle = server_ca_new();
+    server_ca_read(server->ca_bundle, server->options.ca);
     const struct tt_engine_config common = {.store = tt_replica_store(server->replica),
                                             .proposer = tt_replica_proposer(server->replica),
                                             .cluster = tt_replica_cluster(server->replica),
@@ -346,7 +346,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                             .seal = server_keys_pass_seal(server->keys),
                                             .webhooks = server->webhooks};
     const struct tt_domain_env env = {.cluster = common.cluster,
-                                      .ca_bundle = server->authority,
+                                      .ca_bundle = server->ca_bundle,
                                       .pod_cidr = server->options.pods,
                                       .data_dir = server->options.data_dir,
                                       .providers_dir = server->options.providers,
@@ -359,7 +359,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
 
 static void seed_done(struct tt_propose_op *op)
 {
-    TT_CONTAINER_OF(op, struct server, seed)->seed_out = false; /* the next tick checks again */
+    TT_CONTAINER_OF(op, struct server, seed)->is_seeding = false; /* the next tick checks again */
 }
 
 static void propose_seed(struct server *server, struct tt_bytes *command)
@@ -367,7 +367,7 @@ static void propose_seed(struct server *server, struct tt_bytes *command)
     struct tt_proposer *proposer = tt_replica_proposer(server->replica);
     server->seed = (struct tt_propose_op){
         .command = command, .reply = tt_loop_mailbox(server->loop), .done = seed_done};
-    server->seed_out = proposer->propose(proposer, &server->seed) == TT_OK;
+    server->is_seeding = proposer->propose(proposer, &server->seed) == TT_OK;
 }
 
 /* Proposes the bootstrap objects if they are missing and this server is the leader. Once they
@@ -376,7 +376,7 @@ static void seed_when_missing(struct server *server)
 {
     struct tt_err err;
     tt_err_init(&err);
-    if (server->seed_out) {
+    if (server->is_seeding) {
         return;
     }
     struct tt_bytes *command = NULL;
@@ -421,20 +421,20 @@ static void reload(struct server *server)
                                        server->agent_tls};
     if (reload_context(server->api_tls)) {
         TT_LOG(TT_LOG_INFO, "server", "reloaded the certificates");
-        server_authority_read(server->authority, server->options.ca);
-        server_renewal_look_soon(&server->renewal);
+        server_ca_read(server->ca_bundle, server->options.ca);
+        server_renewal_check_soon(&server->renewal);
     }
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         (void)reload_context(others[i]); /* same files; logged above */
     }
 }
 
-static void introduce_when_alone(struct server *server)
+static void rediscover_members(struct server *server)
 {
     struct tt_cluster *cluster = tt_replica_cluster(server->replica);
     struct tt_cluster_status status;
     cluster->status(cluster, &status);
-    server_introduction_look(&server->introduction, &status, tt_clock_ms(tt_clock_real()));
+    server_introduction_tick(&server->introduction, &status, tt_clock_ms(tt_clock_real()));
 }
 
 static void renew_when_due(struct server *server)
@@ -443,9 +443,9 @@ static void renew_when_due(struct server *server)
     if (!server_renewal_is_due(&server->renewal, now_ms)) {
         return;
     }
-    const struct server_renew_basis basis = {.tls = server->api_tls,
+    const struct server_renew_input input = {.tls = server->api_tls,
                                              .wall_ms = tt_clock_wall_ms(tt_clock_real())};
-    server_renewal_look(&server->renewal, &basis, now_ms);
+    server_renewal_check(&server->renewal, &input, now_ms);
 }
 
 /* Checks the root key once, as soon as an encrypted object exists. With the wrong key, this server
@@ -457,7 +457,7 @@ static void check_keys(struct server *server)
         return;
     }
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
-    if (!server_keys_fit(server->keys, version, &server->keys_checked, &missing)) {
+    if (!server_keys_match(server->keys, version, &server->keys_checked, &missing)) {
         struct tt_err err;
         tt_err_init(&err);
         int r = TT_FAIL(&err, TT_EUNAVAILABLE,
@@ -474,7 +474,7 @@ static void tick_fired(struct tt_timer *timer)
     reload(server);
     check_keys(server);
     renew_when_due(server);
-    introduce_when_alone(server);
+    rediscover_members(server);
     seed_when_missing(server);
     server_reclaimer_tick(&server->reclaimer);
 }
@@ -487,7 +487,7 @@ static void on_signal(uv_signal_t *handle, int signum)
         return;
     }
     TT_LOG(TT_LOG_INFO, "server", "stopping", TT_F_I64("signal", signum));
-    tt_service_tell("STOPPING=1");
+    tt_service_notify("STOPPING=1");
     server_stop(server);
 }
 
@@ -531,7 +531,7 @@ static void worker_closed(void *ctx)
 {
     struct api_thread *thread = ctx;
     thread->closed_msg.run = thread_closed_on_main;
-    TT_IGNORE(tt_mailbox_post_answer(tt_loop_mailbox(thread->server->loop), &thread->closed_msg));
+    TT_IGNORE(tt_mailbox_post_response(tt_loop_mailbox(thread->server->loop), &thread->closed_msg));
 }
 
 static void stop_worker(struct tt_msg *msg)
@@ -547,7 +547,7 @@ static void main_stopping(void *ctx)
     tt_timer_stop(&server->tick);
     for (size_t i = 0; i < server->thread_count; i++) {
         server->threads[i].stop_msg.run = stop_worker;
-        int r = tt_mailbox_post_answer(tt_loop_mailbox(server->threads[i].loop),
+        int r = tt_mailbox_post_response(tt_loop_mailbox(server->threads[i].loop),
                                        &server->threads[i].stop_msg);
         TT_ASSERT(r == TT_OK);
     }
@@ -612,7 +612,7 @@ int server_run(struct server *server, struct tt_err *err)
     }
     TT_LOG(TT_LOG_INFO, "server", "started", TT_F_C("api", server->options.api_advertise),
            TT_F_U64("member", tt_replica_member_id(server->replica)));
-    tt_service_tell("READY=1"); /* listening; does not imply a leader */
+    tt_service_notify("READY=1"); /* listening; does not imply a leader */
     tt_loop_run_here(server->loop);
     tt_replica_stop(server->replica); /* completes all operations while their mailboxes exist */
     for (size_t i = 0; i < server->thread_count; i++) {
@@ -642,9 +642,9 @@ void server_free(struct server *server)
     tt_api_free(server->api);
     tt_webhook_caller_free(server->webhooks);
     tt_replica_free(server->replica);
-    tt_cell_free(server->authority);
+    tt_cell_free(server->ca_bundle);
     tt_loop_free(server->loop);
-    server_reclaimer_hurry(&server->reclaimer);
+    server_reclaimer_unthrottle(&server->reclaimer);
     tt_pool_free(server->pool);
     tt_pool_free(server->slow_pool);
     server_reclaimer_fini(&server->reclaimer);

@@ -26,13 +26,13 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"ca", 0, TT_OPTION_STRING, &o->ca, "FILE", "Trusted CA certificates (required)"},
         {"ca-key", 0, TT_OPTION_STRING, &o->ca_key, "FILE",
          "CA private key, which lets this server sign join and renewal requests"},
-        {"encryption-key", 0, TT_OPTION_STRING, &o->seal_key, "FILE",
+        {"encryption-key", 0, TT_OPTION_STRING, &o->encryption_key, "FILE",
          "Root key that encrypts Secrets at rest"},
         TT_OPTION_ALIAS_OF("seal-key", "encryption-key"),
-        {"encryption-passphrase", 0, TT_OPTION_STRING, &o->seal_passphrase, "FILE",
+        {"encryption-passphrase", 0, TT_OPTION_STRING, &o->encryption_passphrase, "FILE",
          "File with a passphrase to use instead of --encryption-key"},
         TT_OPTION_ALIAS_OF("seal-passphrase", "encryption-passphrase"),
-        {"encryption-salt", 0, TT_OPTION_STRING, &o->seal_salt, "FILE",
+        {"encryption-salt", 0, TT_OPTION_STRING, &o->encryption_salt, "FILE",
          "Salt for the passphrase, created by \"tuttictl pki init\" and identical on all servers "
          "(default: seal.salt in --data-dir)"},
         TT_OPTION_ALIAS_OF("seal-salt", "encryption-salt"),
@@ -42,7 +42,7 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "HTTPS URLs of a running cluster, used to join it and to rediscover it later"},
         {"api-threads", 0, TT_OPTION_U64, &o->api_threads, "COUNT",
          "Number of API threads (default: one per core)"},
-        {"pod-network-cidr", 0, TT_OPTION_STRING, &o->pod_range, "CIDR",
+        {"pod-network-cidr", 0, TT_OPTION_STRING, &o->pod_network_cidr, "CIDR",
          "IP range for pods, identical on all servers; each node is allocated a /24 (default: "
          "10.244.0.0/16)"},
         TT_OPTION_ALIAS_OF("pod-range", "pod-network-cidr"),
@@ -84,7 +84,7 @@ static int parse_values(struct server_options *o, struct tt_err *err)
     if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--log-level must be debug, info, warn or error");
     }
-    if (!tt_cidr_parse(tt_str_c(o->pod_range), &o->pods) || o->pods.bits < RANGE_BITS_MIN ||
+    if (!tt_cidr_parse(tt_str_c(o->pod_network_cidr), &o->pods) || o->pods.bits < RANGE_BITS_MIN ||
         o->pods.bits > RANGE_BITS_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "--pod-network-cidr must be a CIDR with a prefix length of /%d to /%d",
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
@@ -108,11 +108,11 @@ static int check_required(const struct server_options *o, struct tt_err *err)
                            required[i].name);
         }
     }
-    if (o->seal_key != NULL && o->seal_passphrase != NULL) {
+    if (o->encryption_key != NULL && o->encryption_passphrase != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "--encryption-key and --encryption-passphrase are mutually exclusive");
     }
-    if (o->seal_salt != NULL && o->seal_passphrase == NULL) {
+    if (o->encryption_salt != NULL && o->encryption_passphrase == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--encryption-salt requires --encryption-passphrase");
     }
     return TT_OK;
@@ -181,7 +181,7 @@ int server_options_parse(int argc, char **argv, struct server_options *ret, stru
 {
     struct server_options o = {.api_listen = "127.0.0.1:6443",
                                .peer_listen = "127.0.0.1:7443",
-                               .pod_range = "10.244.0.0/16",
+                               .pod_network_cidr = "10.244.0.0/16",
                                .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(&o, table);

@@ -20,11 +20,11 @@ struct server_options {
     const char *peer_listen;     /* host:port */
     const char *cert, *key, *ca; /* required PEM files: certificate, key, trusted CAs */
     const char *ca_key;          /* NULL: cannot sign joins or renewals */
-    const char *seal_key;        /* root key file */
-    const char *seal_passphrase; /* passphrase file */
-    const char *seal_salt;       /* NULL: in the data directory */
+    const char *encryption_key;        /* root key file */
+    const char *encryption_passphrase; /* passphrase file */
+    const char *encryption_salt;       /* NULL: in the data directory */
     const char *bootstrap;       /* initial members: NAME=HOST:PORT,... */
-    const char *pod_range;       /* a.b.c.d/n; parsed into `pods` */
+    const char *pod_network_cidr;       /* a.b.c.d/n; parsed into `pods` */
     const char *egress;          /* hosts that workflows may call, or NULL */
     const char *providers;       /* directory of provider executables, or NULL */
     const char *log_level;       /* parsed into `level` */

@@ -9,14 +9,14 @@
 #include "base/log.h"
 
 enum {
-    DESCRIPTORS_KEPT = 512,   /* for files, peers, agent clients and closing sockets */
+    DESCRIPTORS_RESERVED = 512,   /* for files, peers, agent clients and closing sockets */
     TUNNELS_MAX = 1024,       /* connections to agents */
     TUNNELS_MIN = 8,          /* per thread */
-    TUNNELS_PART = 16,        /* at most 1/N of the descriptors */
+    TUNNELS_DIVISOR = 16,        /* at most 1/N of the descriptors */
     CONNECTIONS_MAX = 16384,  /* authenticated connections */
     CONNECTIONS_MIN = 16,     /* per thread */
-    STRANGERS_MAX = 2048,     /* unauthenticated connections */
-    STRANGERS_PART = 4,       /* at most 1/N of the remaining descriptors */
+    UNAUTHENTICATED_MAX = 2048,     /* unauthenticated connections */
+    UNAUTHENTICATED_DIVISOR = 4,       /* at most 1/N of the remaining descriptors */
     BODY_BYTES_MAX = 256,     /* MiB */
     RESPONSE_BYTES_MAX = 512, /* MiB */
     BYTES_MIN = 16,           /* MiB per thread */
@@ -27,11 +27,11 @@ uint64_t server_descriptors(void)
     struct rlimit limit = {0};
     int r = getrlimit(RLIMIT_NOFILE, &limit);
     TT_ASSERT(r == 0);
-    struct rlimit wanted = {limit.rlim_max, limit.rlim_max};
-    if (limit.rlim_cur < limit.rlim_max && setrlimit(RLIMIT_NOFILE, &wanted) == 0) {
-        limit = wanted;
+    struct rlimit raised = {limit.rlim_max, limit.rlim_max};
+    if (limit.rlim_cur < limit.rlim_max && setrlimit(RLIMIT_NOFILE, &raised) == 0) {
+        limit = raised;
     }
-    if (limit.rlim_cur < DESCRIPTORS_KEPT + TUNNELS_MAX + STRANGERS_MAX + CONNECTIONS_MAX) {
+    if (limit.rlim_cur < DESCRIPTORS_RESERVED + TUNNELS_MAX + UNAUTHENTICATED_MAX + CONNECTIONS_MAX) {
         TT_LOG(TT_LOG_WARN, "server",
                "the file descriptor limit is low, so fewer clients are accepted (raise LimitNOFILE or ulimit -n)",
                TT_F_U64("descriptors", limit.rlim_cur));
@@ -39,7 +39,7 @@ uint64_t server_descriptors(void)
     return limit.rlim_cur;
 }
 
-static size_t part_of(uint64_t mebibytes, uint64_t threads)
+static size_t bytes_per_thread(uint64_t mebibytes, uint64_t threads)
 {
     return (size_t)tt_u64_max(mebibytes / threads, BYTES_MIN) << 20;
 }
@@ -47,18 +47,18 @@ static size_t part_of(uint64_t mebibytes, uint64_t threads)
 struct server_share server_share(uint64_t descriptors, uint64_t threads)
 {
     TT_ASSERT(threads > 0);
-    uint64_t tunnels = tt_u64_min(TUNNELS_MAX, descriptors / TUNNELS_PART);
-    uint64_t kept = DESCRIPTORS_KEPT + tunnels;
-    uint64_t room = descriptors > kept ? descriptors - kept : 0;
-    uint64_t strangers = tt_u64_min(STRANGERS_MAX, room / STRANGERS_PART);
-    uint64_t known = tt_u64_min(CONNECTIONS_MAX, room - strangers);
+    uint64_t tunnels = tt_u64_min(TUNNELS_MAX, descriptors / TUNNELS_DIVISOR);
+    uint64_t reserved = DESCRIPTORS_RESERVED + tunnels;
+    uint64_t available = descriptors > reserved ? descriptors - reserved : 0;
+    uint64_t unauthenticated = tt_u64_min(UNAUTHENTICATED_MAX, available / UNAUTHENTICATED_DIVISOR);
+    uint64_t authenticated = tt_u64_min(CONNECTIONS_MAX, available - unauthenticated);
     return (struct server_share){
-        .http = {.connections_max = (uint32_t)tt_u64_max(known / threads, CONNECTIONS_MIN),
-                 .strangers_max = (uint32_t)tt_u64_max(strangers / threads, CONNECTIONS_MIN),
-                 .body_bytes_max = part_of(BODY_BYTES_MAX, threads),
+        .http = {.connections_max = (uint32_t)tt_u64_max(authenticated / threads, CONNECTIONS_MIN),
+                 .unauth_max = (uint32_t)tt_u64_max(unauthenticated / threads, CONNECTIONS_MIN),
+                 .body_bytes_max = bytes_per_thread(BODY_BYTES_MAX, threads),
                  .large_path = TT_API_TERRAFORM_PATH,
                  .large_body_size_max = TT_API_TERRAFORM_SIZE_MAX,
-                 .response_bytes_max = part_of(RESPONSE_BYTES_MAX, threads)},
+                 .response_bytes_max = bytes_per_thread(RESPONSE_BYTES_MAX, threads)},
         .tunnels_max = (uint32_t)tt_u64_max(tunnels / threads, TUNNELS_MIN),
     };
 }

@@ -111,7 +111,7 @@ void store_value_encode(const struct tt_value *value, Tt__Value *ret_message)
     ret_message->data = store_data(value->bytes);
 }
 
-static bool key_good(ProtobufCBinaryData key)
+static bool key_is_valid(ProtobufCBinaryData key)
 {
     return key.len > 0 && key.len <= TT_KEY_SIZE_MAX;
 }
@@ -125,7 +125,7 @@ static struct tt_txn_op edit_of(const Tt__Op *op)
                               .tail = op->tail};
 }
 
-static bool op_good(const Tt__Op *op)
+static bool op_is_valid(const Tt__Op *op)
 {
     struct tt_value value;
     struct tt_txn_op edit = edit_of(op);
@@ -154,14 +154,14 @@ static int check_txn(const Tt__Txn *txn, struct tt_err *err)
         return TT_FAIL(err, TT_ECORRUPT, "transaction with an identity or id that is too long");
     }
     for (size_t i = 0; i < txn->n_compares; i++) {
-        if (!key_good(txn->compares[i]->key)) {
+        if (!key_is_valid(txn->compares[i]->key)) {
             return TT_FAIL(err, TT_ECORRUPT, "compare %zu: invalid key size %zu", i,
                            txn->compares[i]->key.len);
         }
     }
     for (size_t i = 0; i < txn->n_ops; i++) {
         const Tt__Op *op = txn->ops[i];
-        if (!key_good(op->key) || !op_good(op)) {
+        if (!key_is_valid(op->key) || !op_is_valid(op)) {
             return TT_FAIL(err, TT_ECORRUPT, "operation %zu of kind %" PRIu32 " is not valid", i,
                            op->kind);
         }
@@ -170,7 +170,7 @@ static int check_txn(const Tt__Txn *txn, struct tt_err *err)
 }
 
 /* Fills `command` with views of a validated transaction. */
-static void take_txn(const Tt__Txn *txn, struct store_command *command)
+static void convert_txn(const Tt__Txn *txn, struct store_command *command)
 {
     for (size_t i = 0; i < txn->n_compares; i++) {
         command->compares[i] =
@@ -181,8 +181,8 @@ static void take_txn(const Tt__Txn *txn, struct store_command *command)
         command->ops[i] =
             (struct tt_txn_op){.kind = (enum tt_txn_op_kind)op->kind, .key = store_str(op->key)};
         if (op->kind == TT_OP_PUT) {
-            bool good = store_value_decode(op->value, &command->ops[i].value);
-            TT_ASSERT(good);
+            bool ok = store_value_decode(op->value, &command->ops[i].value);
+            TT_ASSERT(ok);
         } else if (op->kind == TT_OP_EDIT) {
             command->ops[i] = edit_of(op);
         }
@@ -218,7 +218,7 @@ int store_command_decode_any(struct store_decoder *decoder, struct tt_str bytes,
             return r;
         }
         ret_command->body = STORE_BODY_TXN;
-        take_txn(command->txn, ret_command);
+        convert_txn(command->txn, ret_command);
     } else if (command->compact) {
         ret_command->body = STORE_BODY_COMPACT;
         ret_command->compact = command->compact->revision;
@@ -226,7 +226,7 @@ int store_command_decode_any(struct store_decoder *decoder, struct tt_str bytes,
         ret_command->body = STORE_BODY_LEAP;
         ret_command->leap = (struct tt_leap){.by = command->leap->by,
                                              .at_least = command->leap->at_least,
-                                             .forget = store_str(command->leap->forget)};
+                                             .delete_prefix = store_str(command->leap->forget)};
     } else {
         ret_command->body = STORE_BODY_RAISE;
         ret_command->raise = command->raise->level;
@@ -236,7 +236,7 @@ int store_command_decode_any(struct store_decoder *decoder, struct tt_str bytes,
 
 /* Reports whether a command with edits declares the feature level for them, so that a member
  * without edit support cannot misinterpret it. */
-static bool says_its_level(const struct store_command *command)
+static bool declares_feature_level(const struct store_command *command)
 {
     bool has_edits = false;
     for (size_t i = 0; command->body == STORE_BODY_TXN && i < command->txn.op_count; i++) {
@@ -257,7 +257,7 @@ int store_command_decode(struct store_decoder *decoder, struct tt_str bytes, uin
             return r;
         }
     }
-    if (!says_its_level(ret_command)) {
+    if (!declares_feature_level(ret_command)) {
         return TT_FAIL(err, TT_ECORRUPT, "command contains an edit but declares feature level %" PRIu32,
                        ret_command->feature_level);
     }

@@ -43,17 +43,17 @@ static bool read_value(struct tt_str bytes, struct tt_value *ret)
     uint64_t codec = 0;
     uint64_t splice = 0;
     struct tt_value value = {0};
-    bool good = tt_wire_maybe_varint(&in, VALUE_CODEC, TT_CODEC_RECORD, &codec) &&
+    bool ok = tt_wire_maybe_varint(&in, VALUE_CODEC, TT_CODEC_RECORD, &codec) &&
                 tt_wire_maybe_varint(&in, VALUE_SPLICE, TT_VALUE_SIZE_MAX, &splice) &&
                 tt_wire_maybe_bytes(&in, VALUE_KEY_ID, TT_KEY_SIZE_MAX, &value.key_id) &&
                 tt_wire_maybe_bytes(&in, VALUE_DATA, TT_VALUE_SIZE_MAX, &value.bytes) &&
                 tt_wire_done(&in) && codec >= TT_CODEC_JSON && splice <= value.bytes.len;
-    if (good) {
+    if (ok) {
         value.codec = (enum tt_codec)codec;
         value.splice = (uint32_t)splice;
         *ret = value;
     }
-    return good;
+    return ok;
 }
 
 static bool read_compare(struct tt_str bytes, struct tt_compare *ret)
@@ -73,12 +73,12 @@ bool store_edit_fits(const struct tt_txn_op *op)
 static bool read_edit(struct tt_wire *in, struct tt_txn_op *ret)
 {
     uint64_t head = 0, tail = 0;
-    bool good = tt_wire_maybe_varint(in, OP_HEAD, TT_VALUE_SIZE_MAX, &head) &&
+    bool ok = tt_wire_maybe_varint(in, OP_HEAD, TT_VALUE_SIZE_MAX, &head) &&
                 tt_wire_maybe_varint(in, OP_TAIL, TT_VALUE_SIZE_MAX, &tail) &&
                 tt_wire_maybe_bytes(in, OP_DATA, TT_VALUE_SIZE_MAX, &ret->value.bytes);
     ret->head = (uint32_t)head;
     ret->tail = (uint32_t)tail;
-    return good && store_edit_fits(ret);
+    return ok && store_edit_fits(ret);
 }
 
 static bool read_op(struct tt_str bytes, struct tt_txn_op *ret)

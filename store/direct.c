@@ -85,7 +85,7 @@ static int direct_propose(struct tt_proposer *proposer, struct tt_propose_op *op
     (void)pthread_mutex_unlock(&direct->lock);
     tt_bytes_unref(TT_TAKE(op->command));
     op->msg.run = run_propose;
-    return tt_mailbox_post_answer(op->reply, &op->msg);
+    return tt_mailbox_post_response(op->reply, &op->msg);
 }
 
 static int direct_read_index(struct tt_cluster *cluster, struct tt_read_op *op)
@@ -95,7 +95,7 @@ static int direct_read_index(struct tt_cluster *cluster, struct tt_read_op *op)
     op->code = direct->leading ? 0 : TT_EUNAVAILABLE;
     (void)pthread_mutex_unlock(&direct->lock);
     op->msg.run = run_read;
-    return tt_mailbox_post_answer(op->reply, &op->msg);
+    return tt_mailbox_post_response(op->reply, &op->msg);
 }
 
 static int direct_change(struct tt_cluster *cluster, struct tt_change_op *op)
@@ -108,7 +108,7 @@ static int direct_change(struct tt_cluster *cluster, struct tt_change_op *op)
             TT_FAIL(&op->err, TT_EINVALID, "a server without peers has no members to change");
     }
     op->msg.run = run_change;
-    return tt_mailbox_post_answer(op->reply, &op->msg);
+    return tt_mailbox_post_response(op->reply, &op->msg);
 }
 
 static void direct_status(struct tt_cluster *cluster, struct tt_cluster_status *ret_status)

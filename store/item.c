@@ -26,38 +26,38 @@ struct store_item *store_item_new(struct tt_str key, const struct tt_value *valu
     struct tt_cold_extent *extent = NULL;
     const char *bytes = cold ? tt_cold_put(cold, value->bytes, &extent) : NULL;
     size_t size = sizeof(struct store_item) + key.len + value->key_id.len;
-    struct store_item *made = tt_xmalloc(size + (bytes ? sizeof extent : value->bytes.len));
-    char *behind = (char *)made + sizeof *made;
-    char *last = (char *)made + size;
-    *made = (struct store_item){
+    struct store_item *item = tt_xmalloc(size + (bytes ? sizeof extent : value->bytes.len));
+    char *key_bytes = (char *)item + sizeof *item;
+    char *last = (char *)item + size;
+    *item = (struct store_item){
         .node = {.birth = batch & ((UINT64_C(1) << 56) - 1), .kind = STORE_NODE_ITEM},
         .is_cold = bytes != NULL,
-        .item = {.key = {behind, key.len},
+        .item = {.key = {key_bytes, key.len},
                  .value = {.codec = value->codec,
                            .splice = value->splice,
-                           .key_id = {behind + key.len, value->key_id.len},
+                           .key_id = {key_bytes + key.len, value->key_id.len},
                            .bytes = {bytes ? bytes : last, value->bytes.len}}},
     };
-    atomic_init(&made->refs, 1);
-    atomic_init(&made->note, 0);
-    memcpy(behind, key.ptr, key.len);
+    atomic_init(&item->refs, 1);
+    atomic_init(&item->note, 0);
+    memcpy(key_bytes, key.ptr, key.len);
     if (value->key_id.len > 0) {
-        memcpy(behind + key.len, value->key_id.ptr, value->key_id.len);
+        memcpy(key_bytes + key.len, value->key_id.ptr, value->key_id.len);
     }
     if (bytes) {
         memcpy(last, &extent, sizeof extent);
     } else if (value->bytes.len > 0) {
         memcpy(last, value->bytes.ptr, value->bytes.len);
     }
-    return made;
+    return item;
 }
 
 static void item_free(struct store_item *item)
 {
     if (item->is_cold) {
         struct tt_cold_extent *extent;
-        const struct tt_str *before = &item->item.value.key_id;
-        memcpy(&extent, before->ptr + before->len, sizeof extent);
+        const struct tt_str *key_id = &item->item.value.key_id;
+        memcpy(&extent, key_id->ptr + key_id->len, sizeof extent);
         tt_cold_drop(extent);
     }
     tt_free(item);

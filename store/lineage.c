@@ -9,7 +9,7 @@
 
 #include "base/pace.h"
 
-enum { SLOT_COUNT_SHIFT = 48, SLOT_COUNT_HIGH = 1 << 14, HAND_OVER_MIN = 512, REST_AFTER = 4096 };
+enum { SLOT_COUNT_SHIFT = 48, SLOT_COUNT_HIGH = 1 << 14, OFFLOAD_MIN = 512, PAUSE_AFTER = 4096 };
 #define STORE_SLOT_BIAS (INT64_C(1) << 40)
 #define SLOT_POINTER    ((UINT64_C(1) << SLOT_COUNT_SHIFT) - 1)
 
@@ -57,7 +57,7 @@ void store_garbage_list_free(struct store_garbage_list *list)
 
 /* Moves the references counted in the slot to the version before the slot's count can overflow.
  * Adding first, and subtracting if the exchange fails, ensures that `refs` is never too small. */
-static void slot_settle(struct store_slot *slot, struct tt_version *version)
+static void slot_flush_refs(struct store_slot *slot, struct tt_version *version)
 {
     uint64_t word = atomic_load(&slot->word);
     uint64_t count = word >> SLOT_COUNT_SHIFT;
@@ -77,20 +77,20 @@ struct tt_version *store_slot_acquire(struct store_slot *slot)
     struct tt_version *version = version_of(word);
     TT_ASSERT(version);
     if ((word >> SLOT_COUNT_SHIFT) >= SLOT_COUNT_HIGH) {
-        slot_settle(slot, version);
+        slot_flush_refs(slot, version);
     }
     return version;
 }
 
-static void version_died(struct tt_version *version)
+static void version_release(struct tt_version *version)
 {
     struct store_lineage *lineage = version->lineage;
     (void)pthread_mutex_lock(&lineage->lock); /* fails only for an invalid mutex */
-    bool large = version->last || version->garbage.count >= HAND_OVER_MIN;
+    bool large = version->last || version->garbage.count >= OFFLOAD_MIN;
     struct tt_store_reclaimer *reclaimer = lineage->reclaimer;
     (void)pthread_mutex_unlock(&lineage->lock);
     if (large && reclaimer) {
-        reclaimer->hand_over(reclaimer, version);
+        reclaimer->offload(reclaimer, version);
     } else {
         tt_version_reclaim(version, NULL);
     }
@@ -106,10 +106,10 @@ struct reclaim_pause {
 static void pause_after(struct reclaim_pause *pause, const struct store_node *next)
 {
     pause->count += next->kind == STORE_NODE_CHUNK ? STORE_CHUNK_CHANGES : 1;
-    if (!pause->pace || pause->count < REST_AFTER) {
+    if (!pause->pace || pause->count < PAUSE_AFTER) {
         return;
     }
-    if (!tt_pace_rest(pause->pace, tt_clock_thread_ns() - pause->begin_ns)) {
+    if (!tt_pace_sleep(pause->pace, tt_clock_thread_ns() - pause->begin_ns)) {
         pause->pace = NULL; /* the server is stopping: finish quickly */
     }
     pause->begin_ns = tt_clock_thread_ns();
@@ -117,7 +117,7 @@ static void pause_after(struct reclaim_pause *pause, const struct store_node *ne
 }
 
 /* Frees the nodes created after `batch` and appends the rest to `keep`. */
-static void sort_out(struct store_garbage_list *taken, uint64_t batch,
+static void sweep(struct store_garbage_list *taken, uint64_t batch,
                      struct store_garbage_list *keep, struct reclaim_pause *pause)
 {
     for (struct store_node *g = taken->first; g;) {
@@ -176,7 +176,7 @@ void tt_version_reclaim(struct tt_version *dead, struct tt_pace *pace)
             store_garbage_join(&taken, &keep);
             compared = batch;
         }
-        sort_out(&taken, batch, &keep, &pause);
+        sweep(&taken, batch, &keep, &pause);
     }
     TT_ASSERT(!keep.first); /* without an older version, everything was freed */
     tt_free(dead);
@@ -201,35 +201,35 @@ static struct tt_version *version_new(struct store_lineage *lineage,
 
 /* Inserts the clone just before the version, so that it inherits the version's garbage; both reach
  * the same nodes. */
-struct tt_version *store_version_twin(struct tt_version *version)
+struct tt_version *store_version_clone(struct tt_version *version)
 {
     struct store_lineage *lineage = version->lineage;
-    struct tt_version *twin = version_new(lineage, &version->state, version->batch);
-    atomic_init(&twin->refs, 1);
+    struct tt_version *clone = version_new(lineage, &version->state, version->batch);
+    atomic_init(&clone->refs, 1);
     (void)pthread_mutex_lock(&lineage->lock);
-    tt_list_push_back(&version->link, &twin->link);
+    tt_list_push_back(&version->link, &clone->link);
     (void)pthread_mutex_unlock(&lineage->lock);
-    return twin;
+    return clone;
 }
 
-static bool is_passed(const struct store_item *item, const struct tt_version *twin,
+static bool is_already_read(const struct store_item *item, const struct tt_version *clone,
                       struct tt_str key)
 {
     uint64_t revision = item->item.mod_revision; /* 0: an exactly-once entry, not a row */
-    return revision > 0 && revision <= twin->state.history.compacted &&
+    return revision > 0 && revision <= clone->state.history.compacted &&
            (key.len == 0 || store_key_cmp(item->item.key, key) < 0);
 }
 
 /* Older versions may reach nodes created up to their batch. No new older version can appear. */
-void store_twin_pass(struct tt_version *twin, struct tt_str key)
+void store_clone_release_before(struct tt_version *clone, struct tt_str key)
 {
-    struct store_lineage *lineage = twin->lineage;
+    struct store_lineage *lineage = clone->lineage;
     struct store_garbage_list taken = {0};
     struct store_garbage_list keep = {0};
     (void)pthread_mutex_lock(&lineage->lock);
-    const struct tt_version *older = older_than(twin);
+    const struct tt_version *older = older_than(clone);
     uint64_t batch = older ? older->batch : 0;
-    store_garbage_join(&taken, &twin->garbage);
+    store_garbage_join(&taken, &clone->garbage);
     (void)pthread_mutex_unlock(&lineage->lock);
     for (struct store_node *g = taken.first; g;) {
         struct store_node *next = g->next;
@@ -237,7 +237,7 @@ void store_twin_pass(struct tt_version *twin, struct tt_str key)
         if (g->kind == STORE_NODE_ITEM && g->birth > batch) {
             item = TT_CONTAINER_OF(g, struct store_item, node);
         }
-        if (item && is_passed(item, twin, key)) {
+        if (item && is_already_read(item, clone, key)) {
             tt_item_unref(&item->item);
         } else {
             store_garbage_push(&keep, g);
@@ -245,19 +245,19 @@ void store_twin_pass(struct tt_version *twin, struct tt_str key)
         g = next;
     }
     (void)pthread_mutex_lock(&lineage->lock);
-    store_garbage_join(&twin->garbage, &keep);
+    store_garbage_join(&clone->garbage, &keep);
     (void)pthread_mutex_unlock(&lineage->lock);
 }
 
 /* Drops the store's reference and adds the references acquired through the slot. */
-static void slot_leave(uint64_t word)
+static void slot_release(uint64_t word)
 {
     struct tt_version *version = version_of(word);
     int_fast64_t change = (int_fast64_t)(word >> SLOT_COUNT_SHIFT) - STORE_SLOT_BIAS;
     int_fast64_t after = atomic_fetch_add(&version->refs, change) + change;
     TT_ASSERT(after >= 0);
     if (after == 0) {
-        version_died(version);
+        version_release(version);
     }
 }
 
@@ -273,7 +273,7 @@ struct store_lineage *store_lineage_new(struct store_slot *slot, const struct st
     tt_list_push_back(&lineage->versions, &version->link);
     uint64_t old = atomic_exchange(&slot->word, (uint64_t)(uintptr_t)version);
     if (old != 0) {
-        slot_leave(old);
+        slot_release(old);
     }
     return lineage;
 }
@@ -289,7 +289,7 @@ void store_lineage_publish(struct store_lineage *lineage, struct store_slot *slo
     store_garbage_join(&old->garbage, retired);
     tt_list_push_back(&lineage->versions, &version->link);
     (void)pthread_mutex_unlock(&lineage->lock);
-    slot_leave(atomic_exchange(&slot->word, (uint64_t)(uintptr_t)version));
+    slot_release(atomic_exchange(&slot->word, (uint64_t)(uintptr_t)version));
 }
 
 void store_lineage_end(struct store_lineage *lineage, const struct store_slot *slot)
@@ -304,7 +304,7 @@ void store_lineage_end(struct store_lineage *lineage, const struct store_slot *s
 void store_lineage_close(struct store_lineage *lineage, struct store_slot *slot)
 {
     store_lineage_end(lineage, slot);
-    slot_leave(atomic_exchange(&slot->word, 0));
+    slot_release(atomic_exchange(&slot->word, 0));
 }
 
 struct tt_version *tt_version_ref(struct tt_version *version)
@@ -317,6 +317,6 @@ struct tt_version *tt_version_ref(struct tt_version *version)
 void tt_version_unref(struct tt_version *version)
 {
     if (version && atomic_fetch_sub(&version->refs, 1) == 1) {
-        version_died(version);
+        version_release(version);
     }
 }

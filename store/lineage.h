@@ -58,11 +58,11 @@ struct tt_version {
  * and takes so long that many are replaced in the meantime. The clone has the same contents, but
  * can release rows that were already read (store_clone_release_before). Returns one reference,
  * which must not be shared. Callable from any thread. */
-struct tt_version *store_version_twin(struct tt_version *version);
+struct tt_version *store_version_clone(struct tt_version *version);
 /* Releases the clone's replaced rows that sort before `key` (empty: all rows). Keeps rows newer
  * than the compaction revision, which the snapshot still needs for its changes. Scans everything
  * that was replaced. */
-void store_twin_pass(struct tt_version *twin, struct tt_str key);
+void store_clone_release_before(struct tt_version *clone, struct tt_str key);
 
 /* The published version. One word holds the pointer and the number of references acquired through
  * it, so a reader needs a single atomic add and the writer a single exchange. */

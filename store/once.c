@@ -138,8 +138,8 @@ static void drop_entry(struct store_once *once, struct store_state *state,
     struct once_actor *actor = entry->actor;
     struct store_item *item = entry->item;
     struct store_once_record record;
-    bool good = store_once_decode(&item->item, &record);
-    TT_ASSERT(good);
+    bool ok = store_once_decode(&item->item, &record);
+    TT_ASSERT(ok);
     bool known = tt_map_remove(actor->ids, record.request_id);
     TT_ASSERT(known);
     tt_list_remove(&entry->link);

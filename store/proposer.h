@@ -37,7 +37,7 @@ struct tt_propose_op {
     uint64_t revision_first; /* one revision per operation, in order; 0 if none */
     uint64_t revision_last; /* published locally before `done` (read-your-writes) */
     int32_t failed_compare; /* index of the failed compare, or -1 */
-    void *taker;            /* internal: the handler that received the op */
+    void *handler;            /* internal: the handler that received the op */
     void *internal[6];      /* reserved for the proposer */
 };
 struct tt_proposer {
@@ -57,7 +57,7 @@ struct tt_read_op {
     void *ctx;         /* for the caller's use */
     int code;          /* set before `done`: 0 or a TT_E* code */
     uint64_t revision; /* if code is 0: the minimum revision to read */
-    void *taker;       /* internal: the handler that received the op */
+    void *handler;       /* internal: the handler that received the op */
     void *internal[6]; /* reserved for the proposer */
 };
 
@@ -127,7 +127,7 @@ struct tt_change_op {
     void *ctx;         /* for the caller's use */
     int code;          /* set before `done`: 0 or a TT_E* code */
     struct tt_err err; /* details of a failure */
-    void *taker;       /* internal: the handler that received the op */
+    void *handler;       /* internal: the handler that received the op */
     void *internal[6]; /* reserved for the proposer */
 };
 /* Notifies controllers of leadership changes. `lost` cancels the work of the term. */

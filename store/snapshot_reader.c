@@ -57,7 +57,7 @@ void tt_snapshot_reader_free(struct tt_snapshot_reader *reader)
     tt_free(reader);
 }
 
-static int take_head(struct tt_snapshot_reader *reader, const Tt__SnapshotHead *head,
+static int load_header(struct tt_snapshot_reader *reader, const Tt__SnapshotHead *head,
                      struct tt_err *err)
 {
     if (head->format != STORE_SNAPSHOT_FORMAT) {
@@ -85,7 +85,7 @@ static int take_head(struct tt_snapshot_reader *reader, const Tt__SnapshotHead *
     return 0;
 }
 
-static int take_row(struct tt_snapshot_reader *reader, const Tt__SnapshotRow *row,
+static int load_row(struct tt_snapshot_reader *reader, const Tt__SnapshotRow *row,
                     struct tt_err *err)
 {
     struct tt_store *store = reader->store;
@@ -109,7 +109,7 @@ static int take_row(struct tt_snapshot_reader *reader, const Tt__SnapshotRow *ro
     return 0;
 }
 
-static int take_change(struct tt_snapshot_reader *reader, const Tt__SnapshotChange *change,
+static int load_change(struct tt_snapshot_reader *reader, const Tt__SnapshotChange *change,
                        struct tt_err *err)
 {
     struct tt_store *store = reader->store;
@@ -130,7 +130,7 @@ static int take_change(struct tt_snapshot_reader *reader, const Tt__SnapshotChan
     return 0;
 }
 
-static int take_changes(struct tt_snapshot_reader *reader, const Tt__SnapshotChanges *changes,
+static int load_changes(struct tt_snapshot_reader *reader, const Tt__SnapshotChanges *changes,
                         struct tt_err *err)
 {
     struct store_state *state = &reader->store->state;
@@ -141,12 +141,12 @@ static int take_changes(struct tt_snapshot_reader *reader, const Tt__SnapshotCha
     state->time_ms = changes->time_ms;
     int r = 0;
     for (size_t i = 0; r == 0 && i < changes->n_changes; i++) {
-        r = take_change(reader, changes->changes[i], err);
+        r = load_change(reader, changes->changes[i], err);
     }
     return r;
 }
 
-static int take_once(struct tt_snapshot_reader *reader, const Tt__SnapshotOnce *once,
+static int load_once(struct tt_snapshot_reader *reader, const Tt__SnapshotOnce *once,
                      struct tt_err *err)
 {
     struct tt_store *store = reader->store;
@@ -169,7 +169,7 @@ static int take_once(struct tt_snapshot_reader *reader, const Tt__SnapshotOnce *
     return 0;
 }
 
-static int take_foot(struct tt_snapshot_reader *reader, const Tt__SnapshotFoot *foot,
+static int load_footer(struct tt_snapshot_reader *reader, const Tt__SnapshotFoot *foot,
                      struct tt_err *err)
 {
     struct store_state *state = &reader->store->state;
@@ -196,28 +196,28 @@ static int take_foot(struct tt_snapshot_reader *reader, const Tt__SnapshotFoot *
     return 0;
 }
 
-static int take_rows(struct tt_snapshot_reader *reader, const Tt__SnapshotRows *rows,
+static int load_rows(struct tt_snapshot_reader *reader, const Tt__SnapshotRows *rows,
                      struct tt_err *err)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < rows->n_rows; i++) {
-        r = take_row(reader, rows->rows[i], err);
+        r = load_row(reader, rows->rows[i], err);
     }
     return r;
 }
 
-static int take_onces(struct tt_snapshot_reader *reader, const Tt__SnapshotOnces *onces,
+static int load_onces(struct tt_snapshot_reader *reader, const Tt__SnapshotOnces *onces,
                       struct tt_err *err)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < onces->n_onces; i++) {
-        r = take_once(reader, onces->onces[i], err);
+        r = load_once(reader, onces->onces[i], err);
     }
     return r;
 }
 
 /* Checks that the record is in order and loads its body. */
-static int take_body(struct tt_snapshot_reader *reader, const Tt__SnapshotRecord *record,
+static int load_body(struct tt_snapshot_reader *reader, const Tt__SnapshotRecord *record,
                      struct tt_err *err)
 {
     enum phase phase = record->head      ? PHASE_HEAD
@@ -231,21 +231,21 @@ static int take_body(struct tt_snapshot_reader *reader, const Tt__SnapshotRecord
     reader->phase = phase;
     switch (phase) {
     case PHASE_HEAD:
-        return take_head(reader, record->head, err);
+        return load_header(reader, record->head, err);
     case PHASE_ROWS:
-        return take_rows(reader, record->rows, err);
+        return load_rows(reader, record->rows, err);
     case PHASE_CHANGES:
-        return take_changes(reader, record->changes, err);
+        return load_changes(reader, record->changes, err);
     case PHASE_ONCES:
     case PHASE_END:
     case PHASE_FAILED:
         break;
     }
-    return record->foot ? take_foot(reader, record->foot, err)
-                        : take_onces(reader, record->onces, err);
+    return record->foot ? load_footer(reader, record->foot, err)
+                        : load_onces(reader, record->onces, err);
 }
 
-static int take_frame(struct tt_snapshot_reader *reader, const char *head, size_t size,
+static int load_frame(struct tt_snapshot_reader *reader, const char *head, size_t size,
                       struct tt_err *err)
 {
     struct tt_str payload = tt_str(head + STORE_FRAME_HEAD_SIZE, size);
@@ -262,7 +262,7 @@ static int take_frame(struct tt_snapshot_reader *reader, const char *head, size_
         1) {
         return TT_FAIL(err, TT_ECORRUPT, "a record must have exactly one body");
     }
-    return take_body(reader, record, err);
+    return load_body(reader, record, err);
 }
 
 /* Reads the payload size from the frame header at the start of `bytes`. The size is 0 while the
@@ -298,7 +298,7 @@ static int feed_partial(struct tt_snapshot_reader *reader, struct tt_str *bytes,
     if (part < need || size == 0) {
         return 0; /* if the header is now complete, the next call has the size */
     }
-    r = take_frame(reader, partial->ptr, size, err);
+    r = load_frame(reader, partial->ptr, size, err);
     tt_buf_reset(partial);
     return r;
 }
@@ -315,7 +315,7 @@ static int feed(struct tt_snapshot_reader *reader, struct tt_str bytes, struct t
             break;
         }
         if (size > 0 && bytes.len - STORE_FRAME_HEAD_SIZE >= size) {
-            r = take_frame(reader, bytes.ptr, size, err);
+            r = load_frame(reader, bytes.ptr, size, err);
             bytes = tt_str_skip(bytes, STORE_FRAME_HEAD_SIZE + size);
         } else {
             r = feed_partial(reader, &bytes, err);

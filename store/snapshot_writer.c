@@ -40,7 +40,7 @@ struct tt_snapshot_writer *tt_snapshot_writer_new(struct tt_version *version)
 {
     struct tt_snapshot_writer *writer = tt_xcalloc(1, sizeof *writer);
     const struct store_state *state = &version->state;
-    writer->version = store_version_twin(version);
+    writer->version = store_version_clone(version);
     writer->revision = state->history.compacted + 1;
     store_tree_seek(&state->onces, TT_STR_NONE, &writer->onces);
     writer->once = store_tree_next(&writer->onces);
@@ -77,7 +77,7 @@ static int emit(const Tt__SnapshotRecord *record, struct tt_buf *out, struct tt_
     return 0;
 }
 
-static int emit_head(struct tt_snapshot_writer *writer, struct tt_buf *out, struct tt_err *err)
+static int emit_header(struct tt_snapshot_writer *writer, struct tt_buf *out, struct tt_err *err)
 {
     Tt__SnapshotRecord record;
     tt__snapshot_record__init(&record);
@@ -115,12 +115,12 @@ static int emit_head(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
 
 /* Releases replaced rows that were already sent. Rows replaced since the snapshot began are in
  * memory twice, and that can be nearly all of them. */
-static void let_go(struct tt_snapshot_writer *writer, size_t sent)
+static void release_sent_rows(struct tt_snapshot_writer *writer, size_t sent)
 {
     writer->sent += sent;
     if (!writer->row || writer->sent > writer->version->state.rows.count / PARTS) {
         writer->sent = 0;
-        store_twin_pass(writer->version, writer->row ? writer->row->key : TT_STR_NONE);
+        store_clone_release_before(writer->version, writer->row ? writer->row->key : TT_STR_NONE);
     }
 }
 
@@ -132,7 +132,7 @@ static int emit_rows(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
     tt__snapshot_rows__init(&rows);
     rows.rows = writer->pointers.rows;
     size_t size = 0;
-    while (writer->row && rows.n_rows < STORE_RECORD_COUNT_MAX && size < STORE_RECORD_SIZE_AIM) {
+    while (writer->row && rows.n_rows < STORE_RECORD_COUNT_MAX && size < STORE_RECORD_SIZE_TARGET) {
         const struct tt_item *item = writer->row;
         Tt__SnapshotRow *row = &writer->messages.rows[rows.n_rows];
         tt__snapshot_row__init(row);
@@ -155,7 +155,7 @@ static int emit_rows(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
     record.rows = &rows;
     int r = emit(&record, out, err);
     if (writer->releases_early) {
-        let_go(writer, rows.n_rows);
+        release_sent_rows(writer, rows.n_rows);
     }
     return r;
 }
@@ -181,7 +181,7 @@ static int emit_changes(struct tt_snapshot_writer *writer, struct tt_buf *out, s
     changes.has_time_ms = true;
     changes.time_ms = chunk_last <= history->revision ? chunk->time_ms : state->time_ms;
     uint64_t last = tt_u64_min(chunk_last, history->revision);
-    for (size_t size = 0; writer->revision <= last && size < STORE_RECORD_SIZE_AIM;) {
+    for (size_t size = 0; writer->revision <= last && size < STORE_RECORD_SIZE_TARGET;) {
         const struct store_change *from = store_history_get(history, writer->revision++);
         Tt__SnapshotChange *change = &writer->messages.changes[changes.n_changes];
         tt__snapshot_change__init(change);
@@ -208,8 +208,8 @@ static int emit_onces(struct tt_snapshot_writer *writer, struct tt_buf *out, str
     onces.onces = writer->pointers.onces;
     while (writer->once && onces.n_onces < STORE_RECORD_COUNT_MAX) {
         struct store_once_record entry;
-        bool good = store_once_decode(&writer->once->item, &entry);
-        TT_ASSERT(good);
+        bool ok = store_once_decode(&writer->once->item, &entry);
+        TT_ASSERT(ok);
         Tt__SnapshotOnce *once = &writer->messages.onces[onces.n_onces];
         tt__snapshot_once__init(once);
         once->has_sequence = true;
@@ -235,7 +235,7 @@ static int emit_onces(struct tt_snapshot_writer *writer, struct tt_buf *out, str
     return emit(&record, out, err);
 }
 
-static int emit_foot(struct tt_snapshot_writer *writer, struct tt_buf *out, struct tt_err *err)
+static int emit_footer(struct tt_snapshot_writer *writer, struct tt_buf *out, struct tt_err *err)
 {
     Tt__SnapshotRecord record;
     tt__snapshot_record__init(&record);
@@ -259,7 +259,7 @@ static int emit_next(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
 {
     switch (writer->phase) {
     case PHASE_HEAD:
-        return emit_head(writer, out, err);
+        return emit_header(writer, out, err);
     case PHASE_ROWS:
         return emit_rows(writer, out, err);
     case PHASE_CHANGES:
@@ -267,7 +267,7 @@ static int emit_next(struct tt_snapshot_writer *writer, struct tt_buf *out, stru
     case PHASE_ONCES:
         return emit_onces(writer, out, err);
     case PHASE_FOOT:
-        return emit_foot(writer, out, err);
+        return emit_footer(writer, out, err);
     case PHASE_END:
         break;
     }

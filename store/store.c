@@ -65,7 +65,7 @@ void tt_store_mark(struct tt_store *store, enum tt_store_mark mark, struct tt_st
 }
 
 /* Updates the revision of each marked prefix that matches `key`. Call it after the change. */
-static void note_marked(struct tt_store *store, struct tt_str key)
+static void update_marks(struct tt_store *store, struct tt_str key)
 {
     for (size_t i = 0; i < TT_MARK_COUNT; i++) {
         if (store->marks[i].len > 0 && tt_str_starts(key, store->marks[i])) {
@@ -157,7 +157,7 @@ static void put_finish(struct tt_store *store, struct put_start *start)
         store_tree_put_at(&state->rows, &store->writer, &start->path, item);
     TT_ASSERT(replaced == prev);
     store_history_append(&state->history, &store->writer, &item->item, prev, state->time_ms);
-    note_marked(store, item->item.key);
+    update_marks(store, item->item.key);
     state->history_bytes += store_history_bytes(prev);
     state->chain_hash = store_fold(state->chain_hash, item->digest);
     row_added(store, item);
@@ -215,7 +215,7 @@ bool store_apply_delete(struct tt_store *store, struct tt_str key)
         return false;
     }
     store_history_append(&state->history, &store->writer, NULL, prev, state->time_ms);
-    note_marked(store, key);
+    update_marks(store, key);
     state->history_bytes += store_history_bytes(prev);
     state->chain_hash = store_fold(store_fold(state->chain_hash, CHAIN_DELETE), prev->digest);
     row_removed(store, prev);
@@ -321,7 +321,7 @@ static void apply_level(struct tt_store *store, uint32_t level)
     }
 }
 
-static void forget(struct tt_store *store, struct tt_str prefix)
+static void delete_prefix(struct tt_store *store, struct tt_str prefix)
 {
     struct store_tree_cursor cursor;
     const struct store_item *item = NULL;
@@ -335,8 +335,8 @@ static void forget(struct tt_store *store, struct tt_str prefix)
 static void apply_leap(struct tt_store *store, const struct tt_leap *leap)
 {
     struct store_state *state = &store->state;
-    if (leap->forget.len > 0) {
-        forget(store, leap->forget);
+    if (leap->delete_prefix.len > 0) {
+        delete_prefix(store, leap->delete_prefix);
     }
     uint64_t revision = state->history.revision;
     if (leap->by > TT_LEAP_REVISION_MAX || leap->at_least > TT_LEAP_REVISION_MAX ||
@@ -410,10 +410,10 @@ void store_publish_quietly(struct tt_store *store)
 
 void tt_store_publish(struct tt_store *store)
 {
-    bool news = store->dirty;
+    bool has_changes = store->dirty;
     store_publish_quietly(store);
     struct tt_list *at = store->listeners.next;
-    while (news && at != &store->listeners) {
+    while (has_changes && at != &store->listeners) {
         struct tt_store_listener *listener = TT_CONTAINER_OF(at, struct tt_store_listener, link);
         at = at->next;
         listener->published(listener, store->state.history.revision);

@@ -34,7 +34,7 @@ struct tt_pace; /* base/pace.h */
  * this server and has no observable effect on the store. */
 struct tt_store_reclaimer {
     /* any thread; takes ownership of `dead` */
-    void (*hand_over)(struct tt_store_reclaimer *reclaimer, struct tt_version *dead);
+    void (*offload)(struct tt_store_reclaimer *reclaimer, struct tt_version *dead);
     struct tt_cold *cold; /* borrowed; NULL: all values stay in memory */
     /* Reports whether a value goes to `cold`. Called for each put, so it must be fast. NULL if
      * `cold` is NULL. */

@@ -78,7 +78,7 @@ struct store_inner *tree_inner_writable(struct store_tree_writer *writer, struct
 }
 
 /* Prefetches the item and the key that follows it: three cache lines in parallel. */
-static void fetch_item(const struct store_item *item)
+static void prefetch_item(const struct store_item *item)
 {
     __builtin_prefetch(item);
     __builtin_prefetch((const char *)item + 64);
@@ -88,7 +88,7 @@ static void fetch_item(const struct store_item *item)
 struct tt_str tree_leaf_key(const void *leaf, size_t i)
 {
     const struct store_item *item = ((const struct store_leaf *)leaf)->items[i];
-    fetch_item(item);
+    prefetch_item(item);
     return item->item.key;
 }
 
@@ -153,7 +153,7 @@ void tree_run_add(struct tree_run *run, const struct store_inner *inner)
     run->count += inner->count;
 }
 
-void tree_run_deal(const struct tree_run *run, size_t first, size_t count,
+void tree_run_distribute(const struct tree_run *run, size_t first, size_t count,
                    struct store_inner *ret_inner)
 {
     TT_ASSERT(count >= 1 && count <= STORE_TREE_INNER_MAX && first + count <= run->count);
@@ -222,8 +222,8 @@ static struct tree_split inner_insert(struct store_tree_writer *writer, struct s
     run.count++;
     size_t keep = tail == 0 ? run.count - 2 : run.count / 2;
     struct store_inner *right = inner_new(writer);
-    tree_run_deal(&run, 0, keep, inner);
-    tree_run_deal(&run, keep, run.count - keep, right);
+    tree_run_distribute(&run, 0, keep, inner);
+    tree_run_distribute(&run, keep, run.count - keep, right);
     split.right = &right->node;
     split.separator = run.separators[keep - 1];
     return split;
@@ -339,7 +339,7 @@ void store_tree_find_begin(const struct store_tree *tree, struct tt_str key,
     ret_path->leaf = leaf;
     ret_path->index = (uint8_t)at;
     if (ret_path->maybe) {
-        fetch_item(leaf->items[at]);
+        prefetch_item(leaf->items[at]);
     }
 }
 

@@ -55,7 +55,7 @@ static size_t find_plain(const struct tree_keys *keys, size_t low, size_t high, 
 
 /* Returns the common prefix. If it is too long to be stored inline, reads it from entry
  * `holder`. */
-static struct tt_str common_part(const struct tree_hints *hints, const struct tree_keys *keys,
+static struct tt_str common_prefix(const struct tree_hints *hints, const struct tree_keys *keys,
                                  size_t holder)
 {
     bool kept = hints->prefix <= sizeof hints->lead;
@@ -83,7 +83,7 @@ static size_t find_word(const struct tree_hints *hints, size_t count, uint32_t w
 size_t tree_hints_guess(const struct tree_hints *hints, const struct tree_keys *keys,
                         struct tt_str key, bool *ret_maybe)
 {
-    struct tt_str common = common_part(hints, keys, 0);
+    struct tt_str common = common_prefix(hints, keys, 0);
     *ret_maybe = false;
     if (common.len > 0 && !begins_with(key, common)) {
         return store_key_cmp(key, common) < 0 ? 0 : keys->count;
@@ -148,7 +148,7 @@ void tree_hints_insert(struct tree_hints *hints, const struct tree_keys *keys, s
     /* A key between two others shares their common prefix. */
     bool begins = at > 0 && at < count - 1;
     if (!begins && count > 2) {
-        begins = begins_with(key, common_part(hints, keys, at == 0 ? 1 : 0));
+        begins = begins_with(key, common_prefix(hints, keys, at == 0 ? 1 : 0));
     }
     if (!begins) {
         tree_hints_build(hints, keys);
@@ -169,13 +169,13 @@ void tree_hints_remove(struct tree_hints *hints, size_t count, size_t at)
 
 bool tree_hints_valid(const struct tree_hints *hints, const struct tree_keys *keys)
 {
-    bool good = keys->count > 0 || hints->prefix == 0;
-    for (size_t i = 0; good && i < keys->count; i++) {
+    bool ok = keys->count > 0 || hints->prefix == 0;
+    for (size_t i = 0; ok && i < keys->count; i++) {
         struct tt_str key = keys->at(keys->node, i);
         size_t kept = tt_size_min(hints->prefix, sizeof hints->lead);
-        good = common_size(keys->at(keys->node, 0), key) >= hints->prefix &&
+        ok = common_size(keys->at(keys->node, 0), key) >= hints->prefix &&
                memcmp(key.ptr, hints->lead, kept) == 0 &&
                hints->words[i] == word_of(key, hints->prefix);
     }
-    return good;
+    return ok;
 }

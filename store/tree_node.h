@@ -63,7 +63,7 @@ struct tree_run {
     uint32_t counts[TREE_RUN_MAX];                    /* items below child i */
 };
 void tree_run_add(struct tree_run *run, const struct store_inner *inner);
-void tree_run_deal(const struct tree_run *run, size_t first, size_t count,
+void tree_run_distribute(const struct tree_run *run, size_t first, size_t count,
                    struct store_inner *ret_inner);
 
 #endif

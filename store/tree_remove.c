@@ -8,9 +8,9 @@
 
 enum {
     LEAF_MIN = STORE_TREE_LEAF_MAX / 4,
-    LEAF_JOIN_MAX = STORE_TREE_LEAF_MAX * 3 / 4,
+    LEAF_MERGE_MAX = STORE_TREE_LEAF_MAX * 3 / 4,
     INNER_MIN = STORE_TREE_INNER_MAX / 4,
-    INNER_JOIN_MAX = STORE_TREE_INNER_MAX * 3 / 4
+    INNER_MERGE_MAX = STORE_TREE_INNER_MAX * 3 / 4
 };
 
 /* Removes child `at` and the separator before it. */
@@ -29,7 +29,7 @@ static void balance_leaves(struct store_tree_writer *writer, struct store_inner 
     struct store_leaf *left = tree_leaf_writable(writer, &parent->children[at]);
     size_t total = left->count + tree_leaf(parent->children[at + 1])->count;
     struct store_separator *separator = parent->separators[at];
-    if (total <= LEAF_JOIN_MAX) {
+    if (total <= LEAF_MERGE_MAX) {
         struct store_leaf *right = tree_leaf(parent->children[at + 1]);
         memcpy(left->items + left->count, right->items, right->count * sizeof right->items[0]);
         left->count = total;
@@ -67,9 +67,9 @@ static void balance_inners(struct store_tree_writer *writer, struct store_inner 
     tree_run_add(&run, left);
     run.separators[run.count - 1] = parent->separators[at];
     tree_run_add(&run, tree_inner(parent->children[at + 1]));
-    if (run.count <= INNER_JOIN_MAX) {
+    if (run.count <= INNER_MERGE_MAX) {
         struct store_node *right = parent->children[at + 1];
-        tree_run_deal(&run, 0, run.count, left);
+        tree_run_distribute(&run, 0, run.count, left);
         parent->counts[at] = tree_node_items(&left->node);
         inner_drop(parent, at + 1);
         store_tree_retire(writer, right);
@@ -77,8 +77,8 @@ static void balance_inners(struct store_tree_writer *writer, struct store_inner 
     }
     struct store_inner *right = tree_inner_writable(writer, &parent->children[at + 1]);
     size_t keep = run.count / 2;
-    tree_run_deal(&run, 0, keep, left);
-    tree_run_deal(&run, keep, run.count - keep, right);
+    tree_run_distribute(&run, 0, keep, left);
+    tree_run_distribute(&run, keep, run.count - keep, right);
     parent->separators[at] = run.separators[keep - 1];
     tree_inner_hint(parent);
     parent->counts[at] = tree_node_items(&left->node);
@@ -196,16 +196,16 @@ static bool node_valid(struct store_node *node, struct tt_str low, struct tt_str
     }
     const struct store_inner *inner = tree_inner(node);
     struct tree_keys keys = tree_inner_keys(inner);
-    bool good = inner->count >= 2 && inner->count <= STORE_TREE_INNER_MAX &&
+    bool ok = inner->count >= 2 && inner->count <= STORE_TREE_INNER_MAX &&
                 tree_hints_valid(&inner->hints, &keys);
-    for (size_t i = 0; good && i < inner->count; i++) {
+    for (size_t i = 0; ok && i < inner->count; i++) {
         struct tt_str to = i + 1 < inner->count ? tree_inner_key(inner, i) : high;
-        good = inner->counts[i] == tree_node_items(inner->children[i]) &&
+        ok = inner->counts[i] == tree_node_items(inner->children[i]) &&
                tree_is_leaf(inner->children[i]) == tree_is_leaf(inner->children[0]) &&
                node_valid(inner->children[i], low, to);
         low = to;
     }
-    return good;
+    return ok;
 }
 
 bool store_tree_valid(const struct store_tree *tree)

@@ -78,7 +78,7 @@ static int check_txn(const struct tt_txn *txn, struct tt_err *err)
 }
 
 /* Returns the length of the common prefix. */
-static size_t same_head(struct tt_str a, struct tt_str b)
+static size_t common_prefix_size(struct tt_str a, struct tt_str b)
 {
     size_t end = tt_size_min(a.len, b.len), at = 0;
     while (end - at >= sizeof(uint64_t) && memcmp(a.ptr + at, b.ptr + at, sizeof(uint64_t)) == 0) {
@@ -91,7 +91,7 @@ static size_t same_head(struct tt_str a, struct tt_str b)
 }
 
 /* Returns the length of the common suffix. */
-static size_t same_tail(struct tt_str a, struct tt_str b)
+static size_t common_suffix_size(struct tt_str a, struct tt_str b)
 {
     size_t end = tt_size_min(a.len, b.len), count = 0;
     while (count < end && a.ptr[a.len - 1 - count] == b.ptr[b.len - 1 - count]) {
@@ -100,28 +100,28 @@ static size_t same_tail(struct tt_str a, struct tt_str b)
     return count;
 }
 
-void tt_txn_op_shorten(struct tt_txn_op *put, const struct tt_compare *compare,
+void tt_txn_op_to_edit(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version)
 {
     enum { GAIN_MIN = 128 }; /* bytes */
-    const struct tt_value *now = &put->value;
+    const struct tt_value *value = &put->value;
     TT_ASSERT(tt_str_eq(compare->key, put->key));
-    if (put->kind != TT_OP_PUT || now->codec != TT_CODEC_JSON || compare->mod_revision == 0 ||
+    if (put->kind != TT_OP_PUT || value->codec != TT_CODEC_JSON || compare->mod_revision == 0 ||
         tt_version_feature_level(version) < STORE_FEATURE_LEVEL_EDITS) {
         return;
     }
     const struct tt_item *item = tt_version_get(version, put->key);
     if (item == NULL || item->mod_revision != compare->mod_revision ||
-        item->value.codec != TT_CODEC_JSON || item->value.splice != now->splice) {
+        item->value.codec != TT_CODEC_JSON || item->value.splice != value->splice) {
         return;
     }
-    struct tt_str was = item->value.bytes;
-    size_t head = same_head(was, now->bytes);
-    size_t tail = same_tail(tt_str_skip(was, head), tt_str_skip(now->bytes, head));
-    if (head + tail < GAIN_MIN || head < now->splice) {
+    struct tt_str old = item->value.bytes;
+    size_t head = common_prefix_size(old, value->bytes);
+    size_t tail = common_suffix_size(tt_str_skip(old, head), tt_str_skip(value->bytes, head));
+    if (head + tail < GAIN_MIN || head < value->splice) {
         return;
     }
-    struct tt_str between = tt_str(now->bytes.ptr + head, now->bytes.len - head - tail);
+    struct tt_str between = tt_str(value->bytes.ptr + head, value->bytes.len - head - tail);
     *put = (struct tt_txn_op){.kind = TT_OP_EDIT,
                               .key = put->key,
                               .value = {.bytes = between},
@@ -193,9 +193,9 @@ struct tt_bytes *tt_command_leap(const struct tt_leap *leap)
     message.by = leap->by;
     message.has_at_least = true;
     message.at_least = leap->at_least;
-    message.has_forget = leap->forget.len > 0;
+    message.has_forget = leap->delete_prefix.len > 0;
     message.forget =
-        (ProtobufCBinaryData){leap->forget.len, (uint8_t *)(uintptr_t)leap->forget.ptr};
+        (ProtobufCBinaryData){leap->delete_prefix.len, (uint8_t *)(uintptr_t)leap->delete_prefix.ptr};
     command.leap = &message;
     return pack(&command);
 }

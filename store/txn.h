@@ -34,7 +34,7 @@ struct tt_txn_op {
 struct tt_leap {
     uint64_t by;          /* revisions */
     uint64_t at_least;    /* revision; 0 = any */
-    struct tt_str forget; /* key prefix of rows to delete; empty: none */
+    struct tt_str delete_prefix; /* key prefix of rows to delete; empty: none */
 };
 #define TT_LEAP_REVISION_MAX (UINT64_C(1) << 62) /* revisions stay below INT64_MAX */
 
@@ -52,7 +52,7 @@ struct tt_txn {
  * replication traffic because most writes change a small part of a large object. The transaction
  * must contain `compare`, for the put's key, and no earlier operation on that key. Leaves the put
  * unchanged if the saving is small or the cluster's feature level does not allow edits. */
-void tt_txn_op_shorten(struct tt_txn_op *put, const struct tt_compare *compare,
+void tt_txn_op_to_edit(struct tt_txn_op *put, const struct tt_compare *compare,
                        const struct tt_version *version);
 /* Encodes `txn` as a Command for the proposer. Operations apply in order and each consumes the next
  * revision, except that a delete of an absent key changes nothing and consumes none (add a compare

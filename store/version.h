@@ -59,7 +59,7 @@ uint64_t tt_version_count(const struct tt_version *version); /* live keys */
 uint64_t tt_version_bytes(const struct tt_version *version); /* size of live keys and values */
 
 /* Caches that are compiled from rows and need to detect changes to them (tt_store_mark). */
-enum tt_store_mark { TT_MARK_RIGHTS, TT_MARK_DEFINITIONS, TT_MARK_WEBHOOKS, TT_MARK_COUNT };
+enum tt_store_mark { TT_MARK_PERMISSIONS, TT_MARK_DEFINITIONS, TT_MARK_WEBHOOKS, TT_MARK_COUNT };
 /* Returns a revision after which no key with the mark's prefix has changed. */
 uint64_t tt_version_marked(const struct tt_version *version, enum tt_store_mark mark);
 uint64_t tt_version_hash(const struct tt_version *version); /* state hash at its index (hash.h) */

@@ -19,7 +19,7 @@
 #include "base/json.h"
 #include "lib/json/json.h"
 
-enum { CONFIG_MAX = 128 << 10, REQUEST_MAX = 192 << 10, ANSWER_MAX = 64 << 10 };
+enum { CONFIG_MAX = 128 << 10, REQUEST_MAX = 192 << 10, RESPONSE_MAX = 64 << 10 };
 
 static int fail(const struct tt_err *err)
 {
@@ -27,7 +27,7 @@ static int fail(const struct tt_err *err)
     struct tt_json_writer json;
     char text[512];
     (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
-    tt_buf_init(&out, ANSWER_MAX);
+    tt_buf_init(&out, RESPONSE_MAX);
     tt_json_begin(&json, &out);
     tt_json_object(&json, NULL);
     tt_json_c(&json, "cniVersion", "1.0.0");
@@ -38,7 +38,7 @@ static int fail(const struct tt_err *err)
     return EXIT_FAILURE;
 }
 
-static const char *said(const char *name)
+static const char *env_or_empty(const char *name)
 {
     const char *value = getenv(name);
     return value != NULL ? value : "";
@@ -64,9 +64,9 @@ static int read_all(int fd, struct tt_buf *in, struct tt_err *err)
 static int set_loopback_up(struct tt_err *err)
 {
     struct ifreq request = {.ifr_name = "lo", .ifr_flags = IFF_UP | IFF_RUNNING};
-    int namespace = open(said("CNI_NETNS"), O_RDONLY | O_CLOEXEC);
+    int namespace = open(env_or_empty("CNI_NETNS"), O_RDONLY | O_CLOEXEC);
     if (namespace < 0 || setns(namespace, CLONE_NEWNET) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "enter the network namespace %s", said("CNI_NETNS"));
+        return TT_FAIL_ERRNO(err, errno, "enter the network namespace %s", env_or_empty("CNI_NETNS"));
     }
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     return fd >= 0 && ioctl(fd, SIOCSIFFLAGS, &request) == 0
@@ -106,7 +106,7 @@ static int connect_agent(struct tt_str path, struct tt_err *err)
     return fd;
 }
 
-static int ask(int fd, struct tt_str request, struct tt_buf *answer, struct tt_err *err)
+static int call_agent(int fd, struct tt_str request, struct tt_buf *response, struct tt_err *err)
 {
     while (request.len > 0) {
         ssize_t size = write(fd, request.ptr, request.len);
@@ -118,8 +118,8 @@ static int ask(int fd, struct tt_str request, struct tt_buf *answer, struct tt_e
     if (shutdown(fd, SHUT_WR) != 0) {
         return TT_FAIL_ERRNO(err, errno, "write to the node agent");
     }
-    int r = read_all(fd, answer, err);
-    return r != TT_OK || answer->len > 0
+    int r = read_all(fd, response, err);
+    return r != TT_OK || response->len > 0
                ? r
                : TT_FAIL(err, TT_ECLOSED, "the node agent exited before responding");
 }
@@ -130,15 +130,15 @@ static void write_request(struct tt_buf *out, const char *command, struct tt_str
     tt_json_begin(&json, out);
     tt_json_object(&json, NULL);
     tt_json_c(&json, "command", command);
-    tt_json_c(&json, "sandbox", said("CNI_CONTAINERID"));
-    tt_json_c(&json, "namespace", said("CNI_NETNS"));
-    tt_json_c(&json, "interface", said("CNI_IFNAME"));
-    tt_json_c(&json, "args", said("CNI_ARGS"));
+    tt_json_c(&json, "sandbox", env_or_empty("CNI_CONTAINERID"));
+    tt_json_c(&json, "namespace", env_or_empty("CNI_NETNS"));
+    tt_json_c(&json, "interface", env_or_empty("CNI_IFNAME"));
+    tt_json_c(&json, "args", env_or_empty("CNI_ARGS"));
     tt_json_raw(&json, "config", config);
     tt_json_object_end(&json);
 }
 
-static int run_tutti(const char *command, struct tt_buf *answer, struct tt_err *err)
+static int run_tutti(const char *command, struct tt_buf *response, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 16 * CONFIG_MAX);
     TT_AUTO_BUF struct tt_buf config;
@@ -153,13 +153,13 @@ static int run_tutti(const char *command, struct tt_buf *answer, struct tt_err *
     }
     write_request(&request, command, tt_buf_view(&config));
     int fd = connect_agent(tt_json_get_str(yyjson_doc_get_root(doc), "socket"), err);
-    return fd < 0 ? fd : ask(fd, tt_buf_view(&request), answer, err);
+    return fd < 0 ? fd : call_agent(fd, tt_buf_view(&request), response, err);
 }
 
 int main(int argc, char **argv)
 {
-    const char *command = said("CNI_COMMAND");
-    TT_AUTO_BUF struct tt_buf answer = {0};
+    const char *command = env_or_empty("CNI_COMMAND");
+    TT_AUTO_BUF struct tt_buf response = {0};
     struct tt_err err;
     tt_err_init(&err);
     if (strcmp(command, "VERSION") == 0) {
@@ -170,10 +170,10 @@ int main(int argc, char **argv)
     if (argc > 0 && tt_str_ends(tt_str_c(argv[0]), TT_STR("loopback"))) {
         return run_loopback(command);
     }
-    tt_buf_init(&answer, ANSWER_MAX);
-    if (run_tutti(command, &answer, &err) != TT_OK) {
+    tt_buf_init(&response, RESPONSE_MAX);
+    if (run_tutti(command, &response, &err) != TT_OK) {
         return fail(&err);
     }
-    (void)fwrite(answer.ptr + 1, 1, answer.len - 1, stdout); /* the exit code also reports the result */
-    return answer.ptr[0] == '0' ? EXIT_SUCCESS : EXIT_FAILURE;
+    (void)fwrite(response.ptr + 1, 1, response.len - 1, stdout); /* the exit code also reports the result */
+    return response.ptr[0] == '0' ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -56,32 +56,32 @@ static int run_agent(int argc, char **argv)
 
 static int run_site(int argc, char **argv)
 {
-    struct link_options *options = TT_NEW(struct link_options);
-    struct link *link = NULL;
+    struct site_options *options = TT_NEW(struct site_options);
+    struct site_agent *site_agent = NULL;
     struct tt_err err;
     tt_err_init(&err);
-    int r = link_options_parse(argc, argv, options, &err);
+    int r = site_options_parse(argc, argv, options, &err);
     if (r == TT_OK && options->help) {
-        link_options_free(options);
-        return print(link_options_help);
+        site_options_free(options);
+        return print(site_options_help);
     }
     if (r == TT_OK) {
-        tt_log_setup(STDERR_FILENO, options->level, options->home.name);
+        tt_log_setup(STDERR_FILENO, options->level, options->hub.name);
         r = tt_process_harden(&err);
     }
     if (r == TT_OK) {
-        r = link_new(options, &link, &err);
+        r = site_agent_new(options, &site_agent, &err);
     }
     if (r == TT_OK) {
-        r = link_run(link, &err);
+        r = site_agent_run(site_agent, &err);
     }
-    link_free(link);
-    link_options_free(options);
+    site_agent_free(site_agent);
+    site_options_free(options);
     return r != TT_OK ? report("site", &err) : 0;
 }
 
 /* Tunes malloc for a mostly idle process: one arena, and large buffers are unmapped when freed. */
-static void keep_little(void)
+static void tune_malloc(void)
 {
     (void)mallopt(M_ARENA_MAX, 1); /* best effort, as is the next call */
     (void)mallopt(M_MMAP_THRESHOLD, MAPPED_SIZE_MIN);
@@ -89,7 +89,7 @@ static void keep_little(void)
 
 int main(int argc, char **argv)
 {
-    keep_little();
+    tune_malloc();
     struct tt_str command = tt_str_c(argc > 1 ? argv[1] : "");
     if (tt_str_eq_c(command, "agent")) {
         return run_agent(argc - 2, argv + 2);

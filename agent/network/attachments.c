@@ -20,8 +20,8 @@ enum {
     PATH_SIZE = 1024,
     DIRECTORY_MODE = 0700,
     FILE_MODE = 0600,
-    OWN = 1,  /* offset of the node's own address */
-    FIRST = 2 /* offset of the first pod address; the last address is not used */
+    GATEWAY_OFFSET = 1,  /* offset of the node's own address */
+    FIRST_POD = 2 /* offset of the first pod address; the last address is not used */
 };
 
 struct attachments {
@@ -44,9 +44,9 @@ static bool is_id(struct tt_str text)
     return text.len > 0 && text.len < ATTACHMENT_ID_SIZE;
 }
 
-static void path_of(const struct attachments *book, const char *sandbox, char out[PATH_SIZE])
+static void path_of(const struct attachments *table, const char *sandbox, char out[PATH_SIZE])
 {
-    (void)snprintf(out, PATH_SIZE, "%s/%s", book->directory, sandbox);
+    (void)snprintf(out, PATH_SIZE, "%s/%s", table->directory, sandbox);
 }
 
 static void entry_free(struct attachment *entry)
@@ -133,19 +133,19 @@ static int read_ports(struct attachment *entry, yyjson_val *ports, struct tt_err
     return TT_OK;
 }
 
-static bool ports_meet(const struct attachment_port *a, const struct attachment_port *b)
+static bool ports_conflict(const struct attachment_port *a, const struct attachment_port *b)
 {
     return a->node_port == b->node_port && strcmp(a->protocol, b->protocol) == 0 &&
            (a->node_address == 0 || b->node_address == 0 || a->node_address == b->node_address);
 }
 
-static int check_port(const struct attachments *book, const struct attachment_port *port,
+static int check_port(const struct attachments *table, const struct attachment_port *port,
                       struct tt_err *err)
 {
-    for (size_t i = 0; i < book->count; i++) {
-        const struct attachment *other = book->entries[i];
+    for (size_t i = 0; i < table->count; i++) {
+        const struct attachment *other = table->entries[i];
         for (size_t j = 0; j < other->port_count; j++) {
-            if (ports_meet(&other->ports[j], port)) {
+            if (ports_conflict(&other->ports[j], port)) {
                 return TT_FAIL(err, TT_EEXISTS, "host port %u/%s is in use by pod %s",
                                port->node_port, port->protocol, other->name);
             }
@@ -156,58 +156,58 @@ static int check_port(const struct attachments *book, const struct attachment_po
 
 /* ---- addresses ---- */
 
-static bool is_taken(const struct attachments *book, uint32_t address)
+static bool is_taken(const struct attachments *table, uint32_t address)
 {
-    for (size_t i = 0; i < book->count; i++) {
-        if (book->entries[i]->address == address) {
+    for (size_t i = 0; i < table->count; i++) {
+        if (table->entries[i]->address == address) {
             return true;
         }
     }
     return false;
 }
 
-static int choose_address(struct attachments *book, uint32_t *ret_address, struct tt_err *err)
+static int choose_address(struct attachments *table, uint32_t *ret_address, struct tt_err *err)
 {
     char range[TT_CIDR_TEXT_SIZE];
-    uint64_t end = book->has_range ? tt_cidr_count(book->range) - 1 : 0;
-    if (!book->has_range) {
+    uint64_t end = table->has_range ? tt_cidr_count(table->range) - 1 : 0;
+    if (!table->has_range) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "the node has no pod CIDR yet");
     }
-    for (uint64_t tried = FIRST; tried < end; tried++) {
-        if (book->next < FIRST || book->next >= end) {
-            book->next = FIRST;
+    for (uint64_t tried = FIRST_POD; tried < end; tried++) {
+        if (table->next < FIRST_POD || table->next >= end) {
+            table->next = FIRST_POD;
         }
-        uint32_t address = book->range.first + (uint32_t)book->next++;
-        if (!is_taken(book, address)) {
+        uint32_t address = table->range.first + (uint32_t)table->next++;
+        if (!is_taken(table, address)) {
             *ret_address = address;
             return TT_OK;
         }
     }
-    tt_cidr_format(book->range, range);
+    tt_cidr_format(table->range, range);
     return TT_FAIL(err, TT_EBUSY, "no free address in the node's pod CIDR %s", range);
 }
 
-void attachments_set_range(struct attachments *book, struct tt_cidr range)
+void attachments_set_range(struct attachments *table, struct tt_cidr range)
 {
-    TT_ASSERT(tt_cidr_count(range) > FIRST + 1);
-    book->range = range;
-    book->has_range = true;
-    for (size_t i = 0; i < book->count; i++) { /* continue after the loaded addresses */
-        uint32_t address = book->entries[i]->address;
-        if (tt_cidr_has(range, address) && address - range.first >= book->next) {
-            book->next = address - range.first + 1;
+    TT_ASSERT(tt_cidr_count(range) > FIRST_POD + 1);
+    table->range = range;
+    table->has_range = true;
+    for (size_t i = 0; i < table->count; i++) { /* continue after the loaded addresses */
+        uint32_t address = table->entries[i]->address;
+        if (tt_cidr_has(range, address) && address - range.first >= table->next) {
+            table->next = address - range.first + 1;
         }
     }
 }
 
-uint32_t attachments_gateway(const struct attachments *book)
+uint32_t attachments_gateway(const struct attachments *table)
 {
-    return book->has_range ? book->range.first + OWN : 0;
+    return table->has_range ? table->range.first + GATEWAY_OFFSET : 0;
 }
 
 /* ---- entries ---- */
 
-static int write_entry(const struct attachments *book, const struct attachment *entry,
+static int write_entry(const struct attachments *table, const struct attachment *entry,
                        yyjson_val *ports, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -231,14 +231,14 @@ static int write_entry(const struct attachments *book, const struct attachment *
     if (!tt_buf_ok(&text) || !tt_buf_ok(&list)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pod has too many host ports");
     }
-    path_of(book, entry->sandbox, path);
+    path_of(table, entry->sandbox, path);
     return tt_file_write_atomic(path, tt_buf_view(&text), FILE_MODE, err);
 }
 
-static void keep(struct attachments *book, struct attachment *entry)
+static void append_entry(struct attachments *table, struct attachment *entry)
 {
-    TT_ASSERT(book->count < ENTRIES_MAX);
-    book->entries[book->count++] = entry;
+    TT_ASSERT(table->count < ENTRIES_MAX);
+    table->entries[table->count++] = entry;
 }
 
 static struct attachment *entry_new(struct tt_str sandbox, const struct attachment_pod *pod)
@@ -250,11 +250,11 @@ static struct attachment *entry_new(struct tt_str sandbox, const struct attachme
     return entry;
 }
 
-int attachments_add(struct attachments *book, struct tt_str sandbox,
+int attachments_add(struct attachments *table, struct tt_str sandbox,
                     const struct attachment_pod *pod, yyjson_val *ports,
                     const struct attachment **ret_entry, struct tt_err *err)
 {
-    const struct attachment *known = attachments_get(book, sandbox);
+    const struct attachment *known = attachments_get(table, sandbox);
     if (known != NULL) {
         *ret_entry = known;
         return TT_OK;
@@ -262,61 +262,61 @@ int attachments_add(struct attachments *book, struct tt_str sandbox,
     if (!is_id(sandbox)) {
         return TT_FAIL(err, TT_EBADREQUEST, "invalid sandbox ID \"%.*s\"", TT_STR_ARG(sandbox));
     }
-    if (book->count == ENTRIES_MAX) {
+    if (table->count == ENTRIES_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more than %d pods on one node", ENTRIES_MAX);
     }
     struct attachment *entry = entry_new(sandbox, pod);
     int r = read_ports(entry, ports, err);
     for (size_t i = 0; r == TT_OK && i < entry->port_count; i++) {
-        r = check_port(book, &entry->ports[i], err);
+        r = check_port(table, &entry->ports[i], err);
     }
-    r = r != TT_OK ? r : choose_address(book, &entry->address, err);
-    r = r != TT_OK ? r : write_entry(book, entry, ports, err);
+    r = r != TT_OK ? r : choose_address(table, &entry->address, err);
+    r = r != TT_OK ? r : write_entry(table, entry, ports, err);
     if (r != TT_OK) {
         entry_free(entry);
         return r;
     }
-    keep(book, entry);
+    append_entry(table, entry);
     *ret_entry = entry;
     return TT_OK;
 }
 
-static size_t find(const struct attachments *book, struct tt_str sandbox)
+static size_t find(const struct attachments *table, struct tt_str sandbox)
 {
     size_t i = 0;
-    while (i < book->count && !tt_str_eq_c(sandbox, book->entries[i]->sandbox)) {
+    while (i < table->count && !tt_str_eq_c(sandbox, table->entries[i]->sandbox)) {
         i++;
     }
     return i;
 }
 
-const struct attachment *attachments_get(const struct attachments *book, struct tt_str sandbox)
+const struct attachment *attachments_get(const struct attachments *table, struct tt_str sandbox)
 {
-    size_t i = find(book, sandbox);
-    return i < book->count ? book->entries[i] : NULL;
+    size_t i = find(table, sandbox);
+    return i < table->count ? table->entries[i] : NULL;
 }
 
-void attachments_remove(struct attachments *book, struct tt_str sandbox)
+void attachments_remove(struct attachments *table, struct tt_str sandbox)
 {
     char path[PATH_SIZE];
-    size_t i = find(book, sandbox);
-    if (i == book->count) {
+    size_t i = find(table, sandbox);
+    if (i == table->count) {
         return;
     }
-    path_of(book, book->entries[i]->sandbox, path);
+    path_of(table, table->entries[i]->sandbox, path);
     (void)unlink(path); /* a leftover is removed at the next start */
-    entry_free(book->entries[i]);
-    book->entries[i] = book->entries[--book->count];
+    entry_free(table->entries[i]);
+    table->entries[i] = table->entries[--table->count];
 }
 
-const struct attachment *attachments_next(const struct attachments *book, size_t *cursor)
+const struct attachment *attachments_next(const struct attachments *table, size_t *cursor)
 {
-    return *cursor < book->count ? book->entries[(*cursor)++] : NULL;
+    return *cursor < table->count ? table->entries[(*cursor)++] : NULL;
 }
 
 /* ---- startup ---- */
 
-static int load_entry(struct attachments *book, const char *path, struct tt_str sandbox,
+static int load_entry(struct attachments *table, const char *path, struct tt_str sandbox,
                       struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(FILE_SIZE_MAX, 16 * FILE_SIZE_MAX);
@@ -337,56 +337,56 @@ static int load_entry(struct attachments *book, const char *path, struct tt_str 
         entry_free(entry);
         return r;
     }
-    keep(book, entry);
+    append_entry(table, entry);
     return TT_OK;
 }
 
-static void load(struct attachments *book, struct tt_str sandbox)
+static void load(struct attachments *table, struct tt_str sandbox)
 {
     char path[PATH_SIZE];
     char link[IFNAMSIZ];
     struct tt_err err;
     tt_err_init(&err);
-    if (!is_id(sandbox) || book->count == ENTRIES_MAX) {
+    if (!is_id(sandbox) || table->count == ENTRIES_MAX) {
         return; /* "..", or the remains of an interrupted write */
     }
-    (void)snprintf(path, sizeof path, "%s/%.*s", book->directory, TT_STR_ARG(sandbox));
+    (void)snprintf(path, sizeof path, "%s/%.*s", table->directory, TT_STR_ARG(sandbox));
     pod_link_name(sandbox, link);
     if (if_nametoindex(link) == 0) {
         (void)unlink(path); /* the interface is gone, so the address is free */
-    } else if (load_entry(book, path, sandbox, &err) != TT_OK) {
+    } else if (load_entry(table, path, sandbox, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "network", "failed to read the address allocation of a sandbox",
                TT_F_STR("name", sandbox), TT_F_ERR(&err));
     }
 }
 
-int attachments_new(const char *directory, struct attachments **ret_book, struct tt_err *err)
+int attachments_new(const char *directory, struct attachments **ret_table, struct tt_err *err)
 {
-    struct attachments *book = TT_NEW(struct attachments);
-    (void)snprintf(book->directory, sizeof book->directory, "%s", directory);
-    book->entries = tt_xcalloc(ENTRIES_MAX, sizeof *book->entries);
-    int r = tt_dir_make(directory, DIRECTORY_MODE, err);
+    struct attachments *table = TT_NEW(struct attachments);
+    (void)snprintf(table->directory, sizeof table->directory, "%s", directory);
+    table->entries = tt_xcalloc(ENTRIES_MAX, sizeof *table->entries);
+    int r = tt_dir_create(directory, DIRECTORY_MODE, err);
     DIR *files = r == TT_OK ? opendir(directory) : NULL;
     if (files == NULL) {
-        attachments_free(book);
+        attachments_free(table);
         return r != TT_OK ? r : TT_FAIL_ERRNO(err, errno, "open %s", directory);
     }
     for (struct dirent *file = readdir(files); file != NULL; file = readdir(files)) {
-        load(book, tt_str_c(file->d_name));
+        load(table, tt_str_c(file->d_name));
     }
     (void)closedir(files);
-    *ret_book = book;
+    *ret_table = table;
     return TT_OK;
 }
 
-void attachments_free(struct attachments *book)
+void attachments_free(struct attachments *table)
 {
-    if (book == NULL) {
+    if (table == NULL) {
         return;
     }
-    for (size_t i = 0; i < book->count; i++) {
-        entry_free(book->entries[i]);
+    for (size_t i = 0; i < table->count; i++) {
+        entry_free(table->entries[i]);
     }
-    tt_free(book->entries);
-    tt_free(book);
+    tt_free(table->entries);
+    tt_free(table);
 }

@@ -35,21 +35,21 @@ struct attachment_pod {
 };
 struct attachments;
 /* Creates `directory` if necessary and loads the allocations stored in it. */
-int attachments_new(const char *directory, struct attachments **ret_book,
+int attachments_new(const char *directory, struct attachments **ret_table,
                     struct tt_err *err) TT_MUST_USE;
-void attachments_free(struct attachments *book); /* keeps the files; accepts NULL */
+void attachments_free(struct attachments *table); /* keeps the files; accepts NULL */
 /* Sets the CIDR for new allocations. Its first host address is reserved for the node. */
-void attachments_set_range(struct attachments *book, struct tt_cidr range);
+void attachments_set_range(struct attachments *table, struct tt_cidr range);
 uint32_t
-attachments_gateway(const struct attachments *book); /* node's address; 0 = no CIDR */
+attachments_gateway(const struct attachments *table); /* node's address; 0 = no CIDR */
 /* Allocates an address and host ports for `sandbox`, or returns its existing entry. `ports` is
  * CNI's portMappings, or NULL. *ret_entry is borrowed until the sandbox is removed. */
-int attachments_add(struct attachments *book, struct tt_str sandbox,
+int attachments_add(struct attachments *table, struct tt_str sandbox,
                     const struct attachment_pod *pod, yyjson_val *ports,
                     const struct attachment **ret_entry, struct tt_err *err) TT_MUST_USE;
-const struct attachment *attachments_get(const struct attachments *book, struct tt_str sandbox);
-void attachments_remove(struct attachments *book, struct tt_str sandbox); /* no-op if absent */
+const struct attachment *attachments_get(const struct attachments *table, struct tt_str sandbox);
+void attachments_remove(struct attachments *table, struct tt_str sandbox); /* no-op if absent */
 /* Returns the next entry, or NULL after the last. Start with *cursor set to 0. */
-const struct attachment *attachments_next(const struct attachments *book, size_t *cursor);
+const struct attachment *attachments_next(const struct attachments *table, size_t *cursor);
 
 #endif

@@ -10,7 +10,7 @@
 #include "base/intmath.h"
 #include "base/json.h"
 
-enum { REQUEST_MAX = 256 << 10, ANSWER_MAX = 64 << 10, BACKLOG = 128, FAILURE_CODE = 100 };
+enum { REQUEST_MAX = 256 << 10, RESPONSE_MAX = 64 << 10, BACKLOG = 128, FAILURE_CODE = 100 };
 
 struct connection {
     struct tt_list link;       /* in the server's connection list */
@@ -29,7 +29,7 @@ static void closed(uv_handle_t *handle)
     tt_free(connection);
 }
 
-static void end(struct connection *connection)
+static void close_connection(struct connection *connection)
 {
     if (!uv_is_closing((uv_handle_t *)&connection->pipe)) {
         tt_list_remove(&connection->link);
@@ -42,7 +42,7 @@ static void written(uv_write_t *write, int status)
 {
     struct connection *connection = write->data;
     (void)status; /* the runtime retries if the plugin has exited */
-    end(connection);
+    close_connection(connection);
 }
 
 /* ---- request handling ---- */
@@ -102,11 +102,11 @@ static int handle(struct connection *connection, struct tt_err *err)
     return server->handle(server->ctx, &request, &connection->out, err);
 }
 
-static void answer(struct connection *connection)
+static void respond(struct connection *connection)
 {
     struct tt_err err;
     tt_err_init(&err);
-    tt_buf_init(&connection->out, ANSWER_MAX);
+    tt_buf_init(&connection->out, RESPONSE_MAX);
     tt_buf_char(&connection->out, '0');
     if (handle(connection, &err) != TT_OK) {
         write_failure(&connection->out, &err);
@@ -114,13 +114,13 @@ static void answer(struct connection *connection)
     const uv_buf_t bytes = uv_buf_init(connection->out.ptr, (unsigned)connection->out.len);
     connection->write.data = connection;
     if (uv_write(&connection->write, (uv_stream_t *)&connection->pipe, &bytes, 1, written) != 0) {
-        end(connection);
+        close_connection(connection);
     }
 }
 
 /* ---- reading ---- */
 
-static void room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
+static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct connection *connection = handle->data;
     (void)suggested; /* requests are small */
@@ -136,9 +136,9 @@ static void read_some(uv_stream_t *stream, ssize_t size, const uv_buf_t *bytes)
         connection->in.len += (size_t)size;
     } else if (size == UV_EOF) {
         (void)uv_read_stop(stream); /* cannot fail */
-        answer(connection);
+        respond(connection);
     } else if (size < 0) {
-        end(connection);
+        close_connection(connection);
     }
 }
 
@@ -158,8 +158,8 @@ static void connected(uv_stream_t *listener, int status)
     connection->pipe.data = connection;
     if (uv_accept(listener, (uv_stream_t *)&connection->pipe) != 0 ||
         server->connection_count > CNI_CONNECTIONS_MAX ||
-        uv_read_start((uv_stream_t *)&connection->pipe, room, read_some) != 0) {
-        end(connection);
+        uv_read_start((uv_stream_t *)&connection->pipe, alloc_buffer, read_some) != 0) {
+        close_connection(connection);
     }
 }
 
@@ -188,7 +188,7 @@ int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char
 void cni_server_close(struct cni_server *server)
 {
     while (!tt_list_empty(&server->connections)) {
-        end(TT_CONTAINER_OF(server->connections.next, struct connection, link));
+        close_connection(TT_CONTAINER_OF(server->connections.next, struct connection, link));
     }
     uv_close((uv_handle_t *)&server->listener, NULL);
 }

@@ -27,7 +27,7 @@ struct cni_request {
 };
 struct cni_server {
     /* Handles a call and appends the result of ADD to `response`. An error becomes a CNI error. */
-    int (*handle)(void *ctx, const struct cni_request *request, struct tt_buf *answer,
+    int (*handle)(void *ctx, const struct cni_request *request, struct tt_buf *respond,
                   struct tt_err *err);
     void *ctx;
     /* Internal state: */

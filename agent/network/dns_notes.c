@@ -6,38 +6,38 @@
 #include "base/mem.h"
 #include "base/rng.h"
 
-static struct dns_note *choose(struct dns_notes *notes, const struct sockaddr_in *asker)
+static struct dns_forward *choose_slot(struct dns_pending *pending, const struct sockaddr_in *client)
 {
-    struct dns_note *free_one = NULL, *own = NULL;
+    struct dns_forward *free_slot = NULL, *own = NULL;
     size_t own_count = 0;
-    for (size_t i = 0; i < DNS_NOTES_MAX; i++) {
-        struct dns_note *note = &notes->all[i];
-        if (note->until_ms == 0) {
-            free_one = note;
-        } else if (note->asker.sin_addr.s_addr == asker->sin_addr.s_addr) {
+    for (size_t i = 0; i < DNS_PENDING_MAX; i++) {
+        struct dns_forward *forward = &pending->all[i];
+        if (forward->until_ms == 0) {
+            free_slot = forward;
+        } else if (forward->client.sin_addr.s_addr == client->sin_addr.s_addr) {
             own_count++;
-            own = own == NULL || note->until_ms < own->until_ms ? note : own;
+            own = own == NULL || forward->until_ms < own->until_ms ? forward : own;
         }
     }
-    if (own_count >= DNS_NOTES_ASKER_MAX) {
+    if (own_count >= DNS_PENDING_CLIENT_MAX) {
         return own; /* the client's oldest query */
     }
     /* A random victim most likely belongs to the busiest client. */
-    return free_one != NULL ? free_one : &notes->all[tt_random_u64() % DNS_NOTES_MAX];
+    return free_slot != NULL ? free_slot : &pending->all[tt_random_u64() % DNS_PENDING_MAX];
 }
 
-struct dns_note *dns_notes_place(struct dns_notes *notes, const struct sockaddr_in *asker)
+struct dns_forward *dns_pending_alloc(struct dns_pending *pending, const struct sockaddr_in *client)
 {
-    struct dns_note *note = choose(notes, asker);
-    tt_free(note->alias);
-    *note = (struct dns_note){.until_ms = 0};
-    return note;
+    struct dns_forward *forward = choose_slot(pending, client);
+    tt_free(forward->alias);
+    *forward = (struct dns_forward){.until_ms = 0};
+    return forward;
 }
 
-void dns_notes_fini(struct dns_notes *notes)
+void dns_pending_fini(struct dns_pending *pending)
 {
-    for (size_t i = 0; i < DNS_NOTES_MAX; i++) {
-        tt_free(notes->all[i].alias);
-        notes->all[i].alias = NULL;
+    for (size_t i = 0; i < DNS_PENDING_MAX; i++) {
+        tt_free(pending->all[i].alias);
+        pending->all[i].alias = NULL;
     }
 }

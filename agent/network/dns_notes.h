@@ -12,23 +12,23 @@
 #include <netinet/in.h>
 #include <stdint.h>
 
-enum { DNS_NOTES_MAX = 1024, DNS_NOTES_ASKER_MAX = 256 };
+enum { DNS_PENDING_MAX = 1024, DNS_PENDING_CLIENT_MAX = 256 };
 
-struct dns_note {
+struct dns_forward {
     uint64_t until_ms;        /* deadline; 0 = free slot */
-    struct sockaddr_in asker; /* recipient of the response */
-    uint64_t question;        /* hash of the question section */
+    struct sockaddr_in client; /* recipient of the response */
+    uint64_t query_hash;        /* hash of the question section */
     uint16_t id;              /* message ID sent upstream */
-    uint16_t asker_id;        /* the client's message ID */
+    uint16_t client_id;        /* the client's message ID */
     uint8_t server;           /* index of the upstream server */
     uint16_t alias_size;
     char *alias; /* The client's original query if it was for an alias of an external name; owned. NULL if the query was forwarded unchanged. */
 };
-struct dns_notes {
-    struct dns_note all[DNS_NOTES_MAX]; /* unordered */
+struct dns_pending {
+    struct dns_forward all[DNS_PENDING_MAX]; /* unordered */
 };
 /* Returns a cleared slot for a query from `client`, evicting another query if necessary. */
-struct dns_note *dns_notes_place(struct dns_notes *notes, const struct sockaddr_in *asker);
-void dns_notes_fini(struct dns_notes *notes);
+struct dns_forward *dns_pending_alloc(struct dns_pending *pending, const struct sockaddr_in *client);
+void dns_pending_fini(struct dns_pending *pending);
 
 #endif

@@ -25,8 +25,8 @@ struct reply {
     ldns_pkt *packet;                /* owned by dns_reply */
     const ldns_rr *question;         /* borrowed */
     const ldns_rdf *owner;  /* record owner: the queried name or a CNAME target */
-    const char *other_name; /* CNAME target of owner; NULL = none */
-    bool is_name;           /* the name exists */
+    const char *cname; /* CNAME target of owner; NULL = none */
+    bool name_exists;           /* the name exists */
     size_t count;           /* records in the answer section */
 };
 
@@ -51,7 +51,7 @@ static void push_address(struct reply *reply, uint32_t address)
 {
     const uint32_t bytes = htonl(address);
     ldns_rr_type type = ldns_rr_get_type(reply->question);
-    reply->is_name = true;
+    reply->name_exists = true;
     if (type == LDNS_RR_TYPE_A || type == LDNS_RR_TYPE_ANY) {
         push(reply, LDNS_RR_TYPE_A, ldns_rdf_new_frm_data(LDNS_RDF_TYPE_A, sizeof bytes, &bytes));
     }
@@ -73,15 +73,15 @@ static void push_text(struct reply *reply, ldns_rr_type type, const char *data)
     }
 }
 
-static bool asks_for(const struct reply *reply, ldns_rr_type type)
+static bool is_query_for(const struct reply *reply, ldns_rr_type type)
 {
-    ldns_rr_type asked = ldns_rr_get_type(reply->question);
-    return asked == type || asked == LDNS_RR_TYPE_ANY;
+    ldns_rr_type query_type = ldns_rr_get_type(reply->question);
+    return query_type == type || query_type == LDNS_RR_TYPE_ANY;
 }
 
 /* ---- names ---- */
 
-static void answer_service(struct reply *reply, struct tt_str ns, struct tt_str name,
+static void resolve_service(struct reply *reply, struct tt_str ns, struct tt_str name,
                            struct tt_str host)
 {
     uint32_t addresses[ADDRESSES_MAX];
@@ -92,10 +92,10 @@ static void answer_service(struct reply *reply, struct tt_str ns, struct tt_str 
         }
         return;
     }
-    reply->is_name = host.len == 0;
-    if (found.other_name != NULL && host.len == 0) {
-        push(reply, LDNS_RR_TYPE_CNAME, ldns_dname_new_frm_str(found.other_name));
-        reply->other_name = found.other_name;
+    reply->name_exists = host.len == 0;
+    if (found.external_name != NULL && host.len == 0) {
+        push(reply, LDNS_RR_TYPE_CNAME, ldns_dname_new_frm_str(found.external_name));
+        reply->cname = found.external_name;
         return;
     }
     if (found.address != 0 && host.len == 0) {
@@ -109,7 +109,7 @@ static void answer_service(struct reply *reply, struct tt_str ns, struct tt_str 
     }
 }
 
-static void answer_pod(struct reply *reply, struct tt_str dashed)
+static void resolve_pod(struct reply *reply, struct tt_str dashed)
 {
     char text[TT_IPV4_TEXT_SIZE];
     uint32_t address;
@@ -134,7 +134,7 @@ static void name_endpoint(const struct services_target *target, char out[TT_IPV4
 }
 
 /* Resolves an SRV name. `labels` holds _PORT, _PROTOCOL, the Service name and its namespace. */
-static void answer_port(struct reply *reply, const struct tt_str labels[4])
+static void resolve_srv(struct reply *reply, const struct tt_str labels[4])
 {
     struct services_target targets[ADDRESSES_MAX];
     struct services_name found;
@@ -145,8 +145,8 @@ static void answer_port(struct reply *reply, const struct tt_str labels[4])
     }
     size_t count =
         services_targets(reply->services, labels[3], labels[2], &port, targets, ADDRESSES_MAX);
-    reply->is_name = count > 0;
-    for (size_t i = 0; i < count && asks_for(reply, LDNS_RR_TYPE_SRV); i++) {
+    reply->name_exists = count > 0;
+    for (size_t i = 0; i < count && is_query_for(reply, LDNS_RR_TYPE_SRV); i++) {
         char own[TT_IPV4_TEXT_SIZE];
         char data[2 * NAME_SIZE];
         name_endpoint(&targets[i], own);
@@ -158,13 +158,13 @@ static void answer_port(struct reply *reply, const struct tt_str labels[4])
     }
 }
 
-static void answer_address(struct reply *reply, uint32_t address)
+static void resolve_ptr(struct reply *reply, uint32_t address)
 {
     const char *key = services_owner(reply->services, address);
     const char *slash = key != NULL ? strchr(key, '/') : NULL;
     char data[2 * NAME_SIZE];
-    reply->is_name = slash != NULL;
-    if (slash != NULL && asks_for(reply, LDNS_RR_TYPE_PTR)) {
+    reply->name_exists = slash != NULL;
+    if (slash != NULL && is_query_for(reply, LDNS_RR_TYPE_PTR)) {
         (void)snprintf(data, sizeof data, "%s.%.*s.svc." DOMAIN ".", slash + 1, (int)(slash - key),
                        key);
         push_text(reply, LDNS_RR_TYPE_PTR, data);
@@ -172,11 +172,11 @@ static void answer_address(struct reply *reply, uint32_t address)
 }
 
 /* Resolves a cluster name. `name` excludes the cluster domain. */
-static void answer_name(struct reply *reply, struct tt_str name)
+static void resolve_name(struct reply *reply, struct tt_str name)
 {
     struct tt_str labels[LABELS_MAX];
     size_t count = 0;
-    reply->is_name = name.ptr == NULL; /* the domain itself */
+    reply->name_exists = name.ptr == NULL; /* the domain itself */
     while (count < LABELS_MAX && tt_str_cut(&name, '.', &labels[count])) {
         count++;
     }
@@ -185,15 +185,15 @@ static void answer_name(struct reply *reply, struct tt_str name)
     }
     struct tt_str kind = labels[count - 1];
     if (tt_str_eq_c(kind, "svc")) {
-        reply->is_name = count < 3; /* empty non-terminal */
+        reply->name_exists = count < 3; /* empty non-terminal */
         if (count == 3 || count == 4) {
-            answer_service(reply, labels[count - 2], labels[count - 3],
+            resolve_service(reply, labels[count - 2], labels[count - 3],
                            count == 4 ? labels[0] : TT_STR(""));
         } else if (count == 5) {
-            answer_port(reply, labels);
+            resolve_srv(reply, labels);
         }
     } else if (tt_str_eq_c(kind, "pod") && count == 3) {
-        answer_pod(reply, labels[0]);
+        resolve_pod(reply, labels[0]);
     }
 }
 
@@ -202,7 +202,7 @@ static void answer_name(struct reply *reply, struct tt_str name)
 static void finish(struct reply *reply)
 {
     ldns_rr *authority = NULL;
-    if (!reply->is_name) {
+    if (!reply->name_exists) {
         ldns_pkt_set_rcode(reply->packet, LDNS_RCODE_NXDOMAIN);
     }
     if (reply->count == 0 &&
@@ -250,11 +250,11 @@ struct subject {
 };
 
 /* Serializes and frees `packet`. */
-static enum dns_outcome write_answer(const ldns_pkt *query, ldns_pkt *packet, size_t size_max,
+static enum dns_outcome write_response(const ldns_pkt *query, ldns_pkt *packet, size_t size_max,
                                      struct tt_buf *out)
 {
-    size_t taken = ldns_pkt_edns_udp_size(query);
-    size_max = size_max != 0 && taken > size_max ? tt_size_min(taken, UDP_SIZE_MAX) : size_max;
+    size_t edns_size = ldns_pkt_edns_udp_size(query);
+    size_max = size_max != 0 && edns_size > size_max ? tt_size_min(edns_size, UDP_SIZE_MAX) : size_max;
     bool is_written = write_packet(packet, size_max, out);
     ldns_pkt_free(packet);
     if (!is_written) { /* send a truncated response, so the client uses TCP */
@@ -265,11 +265,11 @@ static enum dns_outcome write_answer(const ldns_pkt *query, ldns_pkt *packet, si
             ldns_pkt_free(packet);
         }
     }
-    return is_written ? DNS_ANSWERED : DNS_IGNORED;
+    return is_written ? DNS_RESOLVED : DNS_IGNORED;
 }
 
 /* Parses a reverse name ("4.3.2.1.in-addr.arpa") and reports whether it is a Service address. */
-static bool own_address(struct tt_str name, uint32_t *ret_address)
+static bool parse_reverse_name(struct tt_str name, uint32_t *ret_address)
 {
     struct tt_str part;
     uint64_t byte;
@@ -290,7 +290,7 @@ static bool own_address(struct tt_str name, uint32_t *ret_address)
 
 /* Reports whether `owner` is a cluster name. Writes it to `out` in lower case; *ret_subject points
  * into `out` and omits the trailing dot. */
-static bool is_own(const ldns_rdf *owner, char out[NAME_SIZE], struct subject *ret_subject)
+static bool is_cluster_name(const ldns_rdf *owner, char out[NAME_SIZE], struct subject *ret_subject)
 {
     char *text = ldns_rdf2str(owner);
     size_t size = text != NULL ? strlen(text) : 0;
@@ -303,7 +303,7 @@ static bool is_own(const ldns_rdf *owner, char out[NAME_SIZE], struct subject *r
     bool is_domain = tt_str_eq_c(name, DOMAIN);
     *ret_subject = (struct subject){.name = TT_STR_NONE};
     if (!is_domain && !tt_str_ends(name, TT_STR("." DOMAIN))) {
-        return own_address(name, &ret_subject->address);
+        return parse_reverse_name(name, &ret_subject->address);
     }
     ret_subject->name = is_domain ? TT_STR_NONE : tt_str_head(name, name.len - sizeof DOMAIN);
     return true;
@@ -312,7 +312,7 @@ static bool is_own(const ldns_rdf *owner, char out[NAME_SIZE], struct subject *r
 /* ---- aliases ---- */
 
 /* Writes a copy of `query` for `name` to `out`. */
-static enum dns_outcome ask_instead(const ldns_pkt *query, const ldns_rdf *name, struct tt_buf *out)
+static enum dns_outcome write_alias_query(const ldns_pkt *query, const ldns_rdf *name, struct tt_buf *out)
 {
     const ldns_rr *question = ldns_rr_list_rr(ldns_pkt_question(query), 0);
     ldns_pkt *packet = ldns_pkt_query_new(ldns_rdf_clone(name), ldns_rr_get_type(question),
@@ -328,21 +328,21 @@ static enum dns_outcome ask_instead(const ldns_pkt *query, const ldns_rdf *name,
 }
 
 /* Follows CNAMEs within the cluster. Returns DNS_ALIAS if the chain leads to an external name. */
-static enum dns_outcome follow(struct reply *reply, const ldns_pkt *query, struct tt_buf *out)
+static enum dns_outcome follow_cnames(struct reply *reply, const ldns_pkt *query, struct tt_buf *out)
 {
-    enum dns_outcome outcome = DNS_ANSWERED;
-    bool wants_alias = ldns_rr_get_type(reply->question) == LDNS_RR_TYPE_CNAME;
-    for (unsigned i = 0; reply->other_name != NULL && !wants_alias && i < ALIASES_MAX; i++) {
+    enum dns_outcome outcome = DNS_RESOLVED;
+    bool is_cname_query = ldns_rr_get_type(reply->question) == LDNS_RR_TYPE_CNAME;
+    for (unsigned i = 0; reply->cname != NULL && !is_cname_query && i < ALIASES_MAX; i++) {
         char text[NAME_SIZE];
         struct subject subject;
-        ldns_rdf *name = ldns_dname_new_frm_str(reply->other_name);
-        reply->other_name = NULL;
+        ldns_rdf *name = ldns_dname_new_frm_str(reply->cname);
+        reply->cname = NULL;
         reply->owner = name;
-        if (name != NULL && is_own(name, text, &subject)) {
-            reply->is_name = false;
-            answer_name(reply, subject.name);
+        if (name != NULL && is_cluster_name(name, text, &subject)) {
+            reply->name_exists = false;
+            resolve_name(reply, subject.name);
         } else if (name != NULL) {
-            outcome = ask_instead(query, name, out);
+            outcome = write_alias_query(query, name, out);
         }
         reply->owner = ldns_rr_owner(reply->question);
         ldns_rdf_deep_free(name);
@@ -362,17 +362,17 @@ static enum dns_outcome reply_to(const struct services *services, const ldns_pkt
         return DNS_IGNORED;
     }
     if (subject->address != 0) {
-        answer_address(&reply, subject->address);
+        resolve_ptr(&reply, subject->address);
     } else {
-        answer_name(&reply, subject->name);
+        resolve_name(&reply, subject->name);
     }
-    enum dns_outcome outcome = follow(&reply, query, out);
-    if (outcome != DNS_ANSWERED) {
+    enum dns_outcome outcome = follow_cnames(&reply, query, out);
+    if (outcome != DNS_RESOLVED) {
         ldns_pkt_free(reply.packet);
         return outcome;
     }
     finish(&reply);
-    return write_answer(query, reply.packet, size_max, out);
+    return write_response(query, reply.packet, size_max, out);
 }
 
 static bool has_question(const ldns_pkt *packet)
@@ -380,41 +380,41 @@ static bool has_question(const ldns_pkt *packet)
     return ldns_rr_list_rr_count(ldns_pkt_question(packet)) == 1;
 }
 
-static enum dns_outcome join_answers(const ldns_pkt *query, const ldns_pkt *answer, size_t size_max,
+static enum dns_outcome merge_response(const ldns_pkt *query, const ldns_pkt *response, size_t size_max,
                                      struct tt_buf *out)
 {
     const ldns_rr *question = ldns_rr_list_rr(ldns_pkt_question(query), 0);
-    const ldns_rr *instead = ldns_rr_list_rr(ldns_pkt_question(answer), 0);
+    const ldns_rr *target = ldns_rr_list_rr(ldns_pkt_question(response), 0);
     struct reply reply = {
         .question = question, .owner = ldns_rr_owner(question), .packet = begin(query, question)};
     if (reply.packet == NULL) {
         return DNS_IGNORED;
     }
     ldns_pkt_set_aa(reply.packet, false);
-    ldns_pkt_set_tc(reply.packet, ldns_pkt_tc(answer));
-    ldns_pkt_set_rcode(reply.packet, (uint8_t)ldns_pkt_get_rcode(answer));
-    push(&reply, LDNS_RR_TYPE_CNAME, ldns_rdf_clone(ldns_rr_owner(instead)));
-    for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_answer(answer)); i++) {
-        ldns_rr *record = ldns_rr_clone(ldns_rr_list_rr(ldns_pkt_answer(answer), i));
+    ldns_pkt_set_tc(reply.packet, ldns_pkt_tc(response));
+    ldns_pkt_set_rcode(reply.packet, (uint8_t)ldns_pkt_get_rcode(response));
+    push(&reply, LDNS_RR_TYPE_CNAME, ldns_rdf_clone(ldns_rr_owner(target)));
+    for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_answer(response)); i++) {
+        ldns_rr *record = ldns_rr_clone(ldns_rr_list_rr(ldns_pkt_answer(response), i));
         (void)ldns_pkt_push_rr(reply.packet, LDNS_SECTION_ANSWER, record); /* fails only on OOM */
     }
-    return write_answer(query, reply.packet, size_max, out);
+    return write_response(query, reply.packet, size_max, out);
 }
 
-enum dns_outcome dns_reply_alias(struct tt_str query, struct tt_str answer, size_t size_max,
+enum dns_outcome dns_reply_alias(struct tt_str query, struct tt_str response, size_t size_max,
                                  struct tt_buf *out)
 {
-    ldns_pkt *asked = NULL;
-    ldns_pkt *told = NULL;
+    ldns_pkt *query_packet = NULL;
+    ldns_pkt *response_packet = NULL;
     enum dns_outcome outcome = DNS_IGNORED;
     tt_buf_reset(out);
-    if (ldns_wire2pkt(&asked, (const uint8_t *)query.ptr, query.len) == LDNS_STATUS_OK &&
-        ldns_wire2pkt(&told, (const uint8_t *)answer.ptr, answer.len) == LDNS_STATUS_OK &&
-        has_question(asked) && has_question(told)) {
-        outcome = join_answers(asked, told, size_max, out);
+    if (ldns_wire2pkt(&query_packet, (const uint8_t *)query.ptr, query.len) == LDNS_STATUS_OK &&
+        ldns_wire2pkt(&response_packet, (const uint8_t *)response.ptr, response.len) == LDNS_STATUS_OK &&
+        has_question(query_packet) && has_question(response_packet)) {
+        outcome = merge_response(query_packet, response_packet, size_max, out);
     }
-    ldns_pkt_free(asked);
-    ldns_pkt_free(told);
+    ldns_pkt_free(query_packet);
+    ldns_pkt_free(response_packet);
     return outcome;
 }
 
@@ -432,9 +432,9 @@ enum dns_outcome dns_reply(const struct services *services, struct tt_str query,
     if (!ldns_pkt_qr(packet) && ldns_pkt_get_opcode(packet) == LDNS_PACKET_QUERY &&
         has_question(packet)) {
         const ldns_rr *question = ldns_rr_list_rr(ldns_pkt_question(packet), 0);
-        outcome = is_own(ldns_rr_owner(question), text, &subject)
+        outcome = is_cluster_name(ldns_rr_owner(question), text, &subject)
                       ? reply_to(services, packet, &subject, size_max, out)
-                      : DNS_FOREIGN;
+                      : DNS_EXTERNAL;
     }
     ldns_pkt_free(packet);
     return outcome;

@@ -18,8 +18,8 @@
 #include "agent/network/services.h"
 
 enum dns_outcome {
-    DNS_ANSWERED, /* out holds the response */
-    DNS_FOREIGN,  /* not a cluster name; forward the query */
+    DNS_RESOLVED, /* out holds the response */
+    DNS_EXTERNAL,  /* not a cluster name; forward the query */
     DNS_ALIAS,    /* CNAME to an external name; forward the query in out */
     DNS_IGNORED,  /* not a valid query */
 };
@@ -29,7 +29,7 @@ enum dns_outcome dns_reply(const struct services *services, struct tt_str query,
                            struct tt_buf *out);
 /* Completes a DNS_ALIAS outcome: builds the response to the client's original `query` from the
  * upstream's `response` for the alias target. */
-enum dns_outcome dns_reply_alias(struct tt_str query, struct tt_str answer, size_t size_max,
+enum dns_outcome dns_reply_alias(struct tt_str query, struct tt_str response, size_t size_max,
                                  struct tt_buf *out);
 
 #endif

@@ -19,7 +19,7 @@
 
 enum {
     PORT = 53,
-    WAIT_MS = 4000,
+    TIMEOUT_MS = 4000,
     TICK_MS = 1000,
     READ_EVERY = 30, /* ticks */
     SERVERS_MAX = 3,
@@ -32,15 +32,15 @@ enum {
 struct dns_server {
     struct tt_loop *loop;                    /* borrowed */
     const struct services *services;         /* borrowed until close */
-    uv_udp_t asked;                          /* receives queries from pods */
-    uv_udp_t asking;                         /* sends queries upstream */
+    uv_udp_t listener;                          /* receives queries from pods */
+    uv_udp_t forwarder;                         /* sends queries upstream */
     struct dns_stream stream;                /* TCP listener */
     struct tt_timer tick;                    /* expires pending queries */
     unsigned ticks;                          /* since resolv.conf was read */
     struct sockaddr_in servers[SERVERS_MAX]; /* upstream name servers */
     uint8_t server_count;
     uint8_t server;                          /* index of the current upstream */
-    struct dns_notes notes;
+    struct dns_pending pending;
     char in[MESSAGE_MAX];                    /* receive buffer */
     unsigned open;                           /* handles not yet closed */
 };
@@ -53,7 +53,7 @@ static void read_line(struct dns_server *server, struct tt_str line)
     uint32_t address;
     line = tt_str_trim(line);
     if (tt_str_cut(&line, ' ', &word) && tt_str_eq_c(word, "nameserver") &&
-        tt_ipv4_parse(tt_str_trim(line), &address) && address != TT_SERVICE_NAMES &&
+        tt_ipv4_parse(tt_str_trim(line), &address) && address != TT_SERVICE_DNS &&
         server->server_count < SERVERS_MAX) {
         server->servers[server->server_count++] = (struct sockaddr_in){
             .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {htonl(address)}};
@@ -100,7 +100,7 @@ static void set_id(char *message, uint16_t id)
 }
 
 /* Returns a case-sensitive hash of the question section, which a response repeats; 0 if absent. */
-static uint64_t question_of(struct tt_str message)
+static uint64_t hash_query(struct tt_str message)
 {
     size_t at = HEADER;
     while (at < message.len && message.ptr[at] != 0) {
@@ -120,50 +120,50 @@ static void send_to(uv_udp_t *udp, struct tt_str message, const struct sockaddr_
 
 /* Forwards `query` upstream. `alias` is the client's original query if it differs, and is
  * copied. */
-static void ask_on(struct dns_server *server, struct tt_str query, struct tt_str alias,
-                   const struct sockaddr_in *asker)
+static void forward_query(struct dns_server *server, struct tt_str query, struct tt_str alias,
+                   const struct sockaddr_in *client)
 {
     if (server->server_count == 0 || query.len < HEADER || alias.len > UDP_SIZE) {
         return; /* cannot forward; the client retries */
     }
-    struct dns_note *note = dns_notes_place(&server->notes, asker);
-    *note = (struct dns_note){.until_ms = tt_loop_now_ms(server->loop) + WAIT_MS,
-                              .asker = *asker,
-                              .question = question_of(query),
+    struct dns_forward *forward = dns_pending_alloc(&server->pending, client);
+    *forward = (struct dns_forward){.until_ms = tt_loop_now_ms(server->loop) + TIMEOUT_MS,
+                              .client = *client,
+                              .query_hash = hash_query(query),
                               .id = (uint16_t)tt_random_u64(),
-                              .asker_id = id_of(query),
+                              .client_id = id_of(query),
                               .server = server->server,
                               .alias_size = (uint16_t)alias.len,
                               .alias = alias.len > 0 ? tt_str_xdup(alias) : NULL};
-    set_id((char *)(uintptr_t)query.ptr, note->id);
-    send_to(&server->asking, query, &server->servers[note->server]);
+    set_id((char *)(uintptr_t)query.ptr, forward->id);
+    send_to(&server->forwarder, query, &server->servers[forward->server]);
 }
 
-static void pass_on(struct dns_server *server, const struct dns_note *note, struct tt_str answer)
+static void relay_response(struct dns_server *server, const struct dns_forward *forward, struct tt_str response)
 {
     TT_AUTO_BUF struct tt_buf joined;
     tt_buf_init(&joined, MESSAGE_MAX);
-    if (note->alias == NULL) {
-        set_id(server->in, note->asker_id);
-        send_to(&server->asked, answer, &note->asker);
-    } else if (dns_reply_alias(tt_str(note->alias, note->alias_size), answer, UDP_SIZE, &joined) ==
-               DNS_ANSWERED) {
-        send_to(&server->asked, tt_buf_view(&joined), &note->asker);
+    if (forward->alias == NULL) {
+        set_id(server->in, forward->client_id);
+        send_to(&server->listener, response, &forward->client);
+    } else if (dns_reply_alias(tt_str(forward->alias, forward->alias_size), response, UDP_SIZE, &joined) ==
+               DNS_RESOLVED) {
+        send_to(&server->listener, tt_buf_view(&joined), &forward->client);
     }
 }
 
-static void take_answer(struct dns_server *server, struct tt_str answer,
+static void handle_response(struct dns_server *server, struct tt_str response,
                         const struct sockaddr_in *from)
 {
-    uint16_t id = id_of(answer);
-    uint64_t question = question_of(answer);
-    for (size_t i = 0; i < DNS_NOTES_MAX; i++) {
-        struct dns_note *note = &server->notes.all[i];
-        const struct sockaddr_in *asked = &server->servers[note->server];
-        if (note->until_ms != 0 && note->id == id && note->question == question &&
-            asked->sin_addr.s_addr == from->sin_addr.s_addr && asked->sin_port == from->sin_port) {
-            pass_on(server, note, answer);
-            note->until_ms = 0;
+    uint16_t id = id_of(response);
+    uint64_t query_hash = hash_query(response);
+    for (size_t i = 0; i < DNS_PENDING_MAX; i++) {
+        struct dns_forward *forward = &server->pending.all[i];
+        const struct sockaddr_in *sent_to = &server->servers[forward->server];
+        if (forward->until_ms != 0 && forward->id == id && forward->query_hash == query_hash &&
+            sent_to->sin_addr.s_addr == from->sin_addr.s_addr && sent_to->sin_port == from->sin_port) {
+            relay_response(server, forward, response);
+            forward->until_ms = 0;
             return;
         }
     }
@@ -171,7 +171,7 @@ static void take_answer(struct dns_server *server, struct tt_str answer,
 
 /* ---- reading ---- */
 
-static void room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
+static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct dns_server *server = handle->data;
     (void)suggested; /* larger messages use TCP */
@@ -189,19 +189,19 @@ static void received(uv_udp_t *udp, ssize_t size, const uv_buf_t *bytes,
     }
     memcpy(&from, address, sizeof from);
     struct tt_str message = tt_str(server->in, (size_t)size);
-    if (udp == &server->asking) {
-        take_answer(server, message, &from);
+    if (udp == &server->forwarder) {
+        handle_response(server, message, &from);
         return;
     }
-    TT_AUTO_BUF struct tt_buf answer;
-    tt_buf_init(&answer, MESSAGE_MAX);
-    enum dns_outcome outcome = dns_reply(server->services, message, UDP_SIZE, &answer);
-    if (outcome == DNS_ANSWERED) {
-        send_to(udp, tt_buf_view(&answer), &from);
-    } else if (outcome == DNS_FOREIGN) {
-        ask_on(server, message, TT_STR(""), &from);
+    TT_AUTO_BUF struct tt_buf response;
+    tt_buf_init(&response, MESSAGE_MAX);
+    enum dns_outcome outcome = dns_reply(server->services, message, UDP_SIZE, &response);
+    if (outcome == DNS_RESOLVED) {
+        send_to(udp, tt_buf_view(&response), &from);
+    } else if (outcome == DNS_EXTERNAL) {
+        forward_query(server, message, TT_STR(""), &from);
     } else if (outcome == DNS_ALIAS) {
-        ask_on(server, tt_buf_view(&answer), message, &from);
+        forward_query(server, tt_buf_view(&response), message, &from);
     }
 }
 
@@ -209,11 +209,11 @@ static void tick_fired(struct tt_timer *timer)
 {
     struct dns_server *server = TT_CONTAINER_OF(timer, struct dns_server, tick);
     uint64_t now_ms = tt_loop_now_ms(server->loop);
-    for (size_t i = 0; i < DNS_NOTES_MAX; i++) {
-        struct dns_note *note = &server->notes.all[i];
-        if (note->until_ms != 0 && note->until_ms <= now_ms) {
-            note->until_ms = 0;
-            if (note->server == server->server && server->server_count > 0) {
+    for (size_t i = 0; i < DNS_PENDING_MAX; i++) {
+        struct dns_forward *forward = &server->pending.all[i];
+        if (forward->until_ms != 0 && forward->until_ms <= now_ms) {
+            forward->until_ms = 0;
+            if (forward->server == server->server && server->server_count > 0) {
                 server->server = (uint8_t)((server->server + 1) % server->server_count);
             }
         }
@@ -226,34 +226,34 @@ static void tick_fired(struct tt_timer *timer)
 
 /* ---- lifecycle ---- */
 
-static void one_gone(struct dns_server *server)
+static void handle_closed(struct dns_server *server)
 {
     if (--server->open == 0) {
-        dns_notes_fini(&server->notes);
+        dns_pending_fini(&server->pending);
         tt_free(server);
     }
 }
 
 static void udp_closed(uv_handle_t *handle)
 {
-    one_gone(handle->data);
+    handle_closed(handle->data);
 }
 
 static void stream_closed(uv_handle_t *handle)
 {
     struct dns_stream *stream = handle->data;
-    one_gone(stream->ctx);
+    handle_closed(stream->ctx);
 }
 
 static void tick_closed(struct tt_timer *timer)
 {
-    one_gone(TT_CONTAINER_OF(timer, struct dns_server, tick));
+    handle_closed(TT_CONTAINER_OF(timer, struct dns_server, tick));
 }
 
 void dns_server_close(struct dns_server *server)
 {
-    uv_close((uv_handle_t *)&server->asked, udp_closed);
-    uv_close((uv_handle_t *)&server->asking, udp_closed);
+    uv_close((uv_handle_t *)&server->listener, udp_closed);
+    uv_close((uv_handle_t *)&server->forwarder, udp_closed);
     dns_stream_close(&server->stream, stream_closed);
     tt_timer_close(&server->tick, tick_closed);
 }
@@ -264,7 +264,7 @@ static int open_udp(struct dns_server *server, uv_udp_t *udp, const struct socka
     TT_ASSERT(r == 0); /* allocates nothing */
     udp->data = server;
     r = uv_udp_bind(udp, (const struct sockaddr *)address, 0);
-    return r != 0 ? r : uv_udp_recv_start(udp, room, received);
+    return r != 0 ? r : uv_udp_recv_start(udp, alloc_buffer, received);
 }
 
 int dns_server_new(struct tt_loop *loop, const struct services *services,
@@ -272,7 +272,7 @@ int dns_server_new(struct tt_loop *loop, const struct services *services,
 {
     const struct sockaddr_in any = {.sin_family = AF_INET};
     const struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {htonl(TT_SERVICE_NAMES)}};
+        .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {htonl(TT_SERVICE_DNS)}};
     struct dns_server *server = TT_NEW(struct dns_server);
     server->loop = loop;
     server->services = services;
@@ -281,11 +281,11 @@ int dns_server_new(struct tt_loop *loop, const struct services *services,
     tt_timer_init(&server->tick, loop, tick_fired);
     tt_timer_start(&server->tick, TICK_MS, TICK_MS);
     read_servers(server);
-    int of_asked = open_udp(server, &server->asked, &address);
-    int of_asking = open_udp(server, &server->asking, &any);
+    int listener_result = open_udp(server, &server->listener, &address);
+    int forwarder_result = open_udp(server, &server->forwarder, &any);
     int r = dns_stream_start(&server->stream, loop, &address, err);
-    if (of_asked != 0 || of_asking != 0) {
-        r = TT_FAIL_UV(err, of_asked != 0 ? of_asked : of_asking, "listen for DNS over UDP");
+    if (listener_result != 0 || forwarder_result != 0) {
+        r = TT_FAIL_UV(err, listener_result != 0 ? listener_result : forwarder_result, "listen for DNS over UDP");
     }
     if (r != TT_OK) {
         dns_server_close(server);

@@ -1,7 +1,7 @@
 /* The DNS server for a node's pods. It resolves cluster names from the service table and forwards
  * all other names to the node's name servers.
  *
- * It listens on UDP and TCP at TT_SERVICE_NAMES, a node-local address that is the same on all
+ * It listens on UDP and TCP at TT_SERVICE_DNS, a node-local address that is the same on all
  * nodes.
  *
  * Ownership: borrows `services`; closes with the loop's other handles and frees itself.

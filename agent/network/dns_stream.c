@@ -14,11 +14,11 @@
 
 enum {
     CONNECTIONS_MAX = 256,
-    ASKER_MAX = 64, /* connections per client address */
+    CLIENT_MAX = 64, /* connections per client address */
     BACKLOG = 64,
     LIFE_MS = 10000,
     MESSAGE_MAX = 65535 + 2,
-    PART = 4096
+    CHUNK_SIZE = 4096
 };
 
 struct side {
@@ -27,29 +27,29 @@ struct side {
     struct tt_buf in;  /* received, not yet consumed */
     struct tt_buf out; /* being written */
     bool is_open;      /* tcp is open */
-    bool is_there;     /* tcp cannot be reused yet */
+    bool is_in_use;     /* tcp cannot be reused yet */
 };
 struct connection {
     struct tt_list link;       /* in the stream's list, oldest first */
     struct dns_stream *stream; /* borrowed */
-    struct side asker;         /* the pod */
+    struct side client;         /* the pod */
     struct side upstream;      /* open while a query is forwarded */
     struct tt_buf alias;       /* original query while resolving its alias */
     uint32_t address;          /* client address */
     struct tt_timer life;      /* closes the connection after LIFE_MS */
     uv_connect_t connect;
     unsigned open;             /* handles not yet closed */
-    bool is_answering;         /* a query is in progress */
+    bool is_responding;         /* a query is in progress */
     bool is_closing;           /* further callbacks are ignored */
 };
 
-static void go_on(struct connection *connection);
+static void process_next(struct connection *connection);
 
-static void gone(struct connection *connection)
+static void release_handle(struct connection *connection)
 {
     if (--connection->open == 0 && connection->is_closing) {
-        tt_buf_fini(&connection->asker.in);
-        tt_buf_fini(&connection->asker.out);
+        tt_buf_fini(&connection->client.in);
+        tt_buf_fini(&connection->client.out);
         tt_buf_fini(&connection->upstream.in);
         tt_buf_fini(&connection->upstream.out);
         tt_buf_fini(&connection->alias);
@@ -59,22 +59,22 @@ static void gone(struct connection *connection)
 
 static struct side *side_of(struct connection *connection, const void *handle)
 {
-    return handle == &connection->asker.tcp ? &connection->asker : &connection->upstream;
+    return handle == &connection->client.tcp ? &connection->client : &connection->upstream;
 }
 
 static void side_closed(uv_handle_t *handle)
 {
     struct connection *connection = handle->data;
-    side_of(connection, handle)->is_there = false;
+    side_of(connection, handle)->is_in_use = false;
     if (!connection->is_closing) {
-        go_on(connection);
+        process_next(connection);
     }
-    gone(connection);
+    release_handle(connection);
 }
 
 static void life_closed(struct tt_timer *timer)
 {
-    gone(TT_CONTAINER_OF(timer, struct connection, life));
+    release_handle(TT_CONTAINER_OF(timer, struct connection, life));
 }
 
 static void close_side(struct side *side)
@@ -85,7 +85,7 @@ static void close_side(struct side *side)
     }
 }
 
-static void end(struct connection *connection)
+static void close_connection(struct connection *connection)
 {
     if (connection->is_closing) {
         return;
@@ -93,14 +93,14 @@ static void end(struct connection *connection)
     connection->is_closing = true;
     tt_list_remove(&connection->link);
     connection->stream->connection_count--;
-    close_side(&connection->asker);
+    close_side(&connection->client);
     close_side(&connection->upstream);
     tt_timer_close(&connection->life, life_closed);
 }
 
 static void life_fired(struct tt_timer *timer)
 {
-    end(TT_CONTAINER_OF(timer, struct connection, life));
+    close_connection(TT_CONTAINER_OF(timer, struct connection, life));
 }
 
 static void open_side(struct connection *connection, struct side *side)
@@ -109,12 +109,12 @@ static void open_side(struct connection *connection, struct side *side)
     TT_ASSERT(r == 0); /* allocates nothing */
     side->tcp.data = connection;
     side->write.data = connection;
-    side->is_open = side->is_there = true;
+    side->is_open = side->is_in_use = true;
     connection->open++;
 }
 
 /* Gets the first message, without its length prefix. Returns false if it is incomplete. */
-static bool whole(const struct tt_buf *in, struct tt_str *ret_message)
+static bool peek_message(const struct tt_buf *in, struct tt_str *ret_message)
 {
     struct tt_str bytes = tt_buf_view(in);
     if (bytes.len < 2) {
@@ -136,15 +136,15 @@ static void put_message(struct tt_buf *out, struct tt_str message)
 static void written(uv_write_t *write, int status)
 {
     struct connection *connection = write->data;
-    bool is_answer = write == &connection->asker.write;
-    if (connection->is_closing || (!is_answer && !connection->upstream.is_open)) {
+    bool is_response = write == &connection->client.write;
+    if (connection->is_closing || (!is_response && !connection->upstream.is_open)) {
         return; /* the write's socket is already closed */
     }
     if (status != 0) {
-        end(connection);
-    } else if (is_answer) {
-        connection->is_answering = false;
-        go_on(connection);
+        close_connection(connection);
+    } else if (is_response) {
+        connection->is_responding = false;
+        process_next(connection);
     }
 }
 
@@ -154,32 +154,32 @@ static void write_out(struct connection *connection, struct side *side)
     const uv_buf_t bytes = uv_buf_init(side->out.ptr, (unsigned)side->out.len);
     if (!tt_buf_ok(&side->out) ||
         uv_write(&side->write, (uv_stream_t *)&side->tcp, &bytes, 1, written) != 0) {
-        end(connection);
+        close_connection(connection);
     }
 }
 
 /* ---- upstream ---- */
 
-static void room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
+static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct connection *connection = handle->data;
     struct side *side = side_of(connection, handle);
     (void)suggested; /* messages are small */
-    char *at = tt_buf_reserve(&side->in, PART);
-    *ret = uv_buf_init(at, at != NULL ? PART : 0); /* an empty buffer fails the read */
+    char *at = tt_buf_reserve(&side->in, CHUNK_SIZE);
+    *ret = uv_buf_init(at, at != NULL ? CHUNK_SIZE : 0); /* an empty buffer fails the read */
 }
 
-static void pass_on(struct connection *connection, struct tt_str message)
+static void relay_response(struct connection *connection, struct tt_str message)
 {
     TT_AUTO_BUF struct tt_buf joined;
     tt_buf_init(&joined, MESSAGE_MAX);
     if (connection->alias.len > 0 &&
-        dns_reply_alias(tt_buf_view(&connection->alias), message, 0, &joined) == DNS_ANSWERED) {
+        dns_reply_alias(tt_buf_view(&connection->alias), message, 0, &joined) == DNS_RESOLVED) {
         message = tt_buf_view(&joined);
     }
     tt_buf_reset(&connection->alias);
-    put_message(&connection->asker.out, message);
-    write_out(connection, &connection->asker);
+    put_message(&connection->client.out, message);
+    write_out(connection, &connection->client);
 }
 
 static void upstream_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *bytes)
@@ -188,13 +188,13 @@ static void upstream_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *bytes)
     struct tt_str message;
     (void)bytes; /* the data is already in `in` */
     if (size < 0) {
-        end(connection);
+        close_connection(connection);
         return;
     }
     connection->upstream.in.len += (size_t)size;
-    if (whole(&connection->upstream.in, &message)) {
+    if (peek_message(&connection->upstream.in, &message)) {
         (void)uv_read_stop(tcp); /* ignore any further data */
-        pass_on(connection, message);
+        relay_response(connection, message);
         close_side(&connection->upstream);
     }
 }
@@ -206,18 +206,18 @@ static void upstream_connected(uv_connect_t *connect, int status)
         return;
     }
     if (status != 0 ||
-        uv_read_start((uv_stream_t *)&connection->upstream.tcp, room, upstream_read) != 0) {
-        end(connection);
+        uv_read_start((uv_stream_t *)&connection->upstream.tcp, alloc_buffer, upstream_read) != 0) {
+        close_connection(connection);
         return;
     }
     write_out(connection, &connection->upstream);
 }
 
-static void ask_on(struct connection *connection, struct tt_str query)
+static void forward_query(struct connection *connection, struct tt_str query)
 {
     struct sockaddr_in address;
     if (!connection->stream->upstream(connection->stream->ctx, &address)) {
-        end(connection);
+        close_connection(connection);
         return;
     }
     put_message(&connection->upstream.out, query);
@@ -226,58 +226,58 @@ static void ask_on(struct connection *connection, struct tt_str query)
     connection->connect.data = connection;
     if (uv_tcp_connect(&connection->connect, &connection->upstream.tcp,
                        (const struct sockaddr *)&address, upstream_connected) != 0) {
-        end(connection);
+        close_connection(connection);
     }
 }
 
 /* ---- client ---- */
 
-static void answer(struct connection *connection, struct tt_str query)
+static void handle_query(struct connection *connection, struct tt_str query)
 {
     TT_AUTO_BUF struct tt_buf message;
     tt_buf_init(&message, MESSAGE_MAX);
-    connection->is_answering = true;
+    connection->is_responding = true;
     switch (dns_reply(connection->stream->services, query, 0, &message)) {
-    case DNS_ANSWERED:
-        put_message(&connection->asker.out, tt_buf_view(&message));
-        write_out(connection, &connection->asker);
+    case DNS_RESOLVED:
+        put_message(&connection->client.out, tt_buf_view(&message));
+        write_out(connection, &connection->client);
         break;
-    case DNS_FOREIGN:
-        ask_on(connection, query);
+    case DNS_EXTERNAL:
+        forward_query(connection, query);
         break;
     case DNS_ALIAS:
         tt_buf_str(&connection->alias, query);
-        ask_on(connection, tt_buf_view(&message));
+        forward_query(connection, tt_buf_view(&message));
         break;
     case DNS_IGNORED:
     default:
-        end(connection);
+        close_connection(connection);
         break;
     }
 }
 
 /* Handles the next query once it is complete and the previous one has finished. */
-static void go_on(struct connection *connection)
+static void process_next(struct connection *connection)
 {
     struct tt_str query;
-    if (!connection->is_answering && !connection->upstream.is_there &&
-        whole(&connection->asker.in, &query)) {
-        answer(connection, query);
-        tt_buf_consume(&connection->asker.in, query.len + 2);
+    if (!connection->is_responding && !connection->upstream.is_in_use &&
+        peek_message(&connection->client.in, &query)) {
+        handle_query(connection, query);
+        tt_buf_consume(&connection->client.in, query.len + 2);
     }
 }
 
 /* Reads from the client. A client that overflows the buffer by not reading responses is closed. */
-static void asker_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *bytes)
+static void client_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *bytes)
 {
     struct connection *connection = tcp->data;
     (void)bytes; /* the data is already in `in` */
     if (size < 0) {
-        end(connection);
+        close_connection(connection);
         return;
     }
-    connection->asker.in.len += (size_t)size;
-    go_on(connection);
+    connection->client.in.len += (size_t)size;
+    process_next(connection);
 }
 
 static uint32_t address_of(const uv_tcp_t *tcp)
@@ -288,21 +288,21 @@ static uint32_t address_of(const uv_tcp_t *tcp)
 }
 
 /* Enforces the per-client and global connection limits by closing the oldest connection. */
-static void make_room(struct dns_stream *stream, const struct connection *newcomer)
+static void enforce_limits(struct dns_stream *stream, const struct connection *accepted)
 {
     struct connection *oldest = NULL;
     size_t own = 0;
     for (struct tt_list *node = stream->connections.prev; node != &stream->connections;
          node = node->prev) {
         struct connection *other = TT_CONTAINER_OF(node, struct connection, link);
-        bool is_own = other->address == newcomer->address;
+        bool is_own = other->address == accepted->address;
         own += is_own;
         oldest = is_own ? other : oldest;
     }
-    if (own > ASKER_MAX) {
-        end(oldest);
+    if (own > CLIENT_MAX) {
+        close_connection(oldest);
     } else if (stream->connection_count > CONNECTIONS_MAX) {
-        end(TT_CONTAINER_OF(stream->connections.next, struct connection, link));
+        close_connection(TT_CONTAINER_OF(stream->connections.next, struct connection, link));
     }
 }
 
@@ -314,9 +314,9 @@ static void connected(uv_stream_t *listener, int status)
     }
     struct connection *connection = TT_NEW(struct connection);
     connection->stream = stream;
-    tt_buf_init(&connection->asker.in, MESSAGE_MAX + PART);
-    tt_buf_init(&connection->asker.out, MESSAGE_MAX);
-    tt_buf_init(&connection->upstream.in, MESSAGE_MAX + PART);
+    tt_buf_init(&connection->client.in, MESSAGE_MAX + CHUNK_SIZE);
+    tt_buf_init(&connection->client.out, MESSAGE_MAX);
+    tt_buf_init(&connection->upstream.in, MESSAGE_MAX + CHUNK_SIZE);
     tt_buf_init(&connection->upstream.out, MESSAGE_MAX);
     tt_buf_init(&connection->alias, MESSAGE_MAX);
     tt_list_push_back(&stream->connections, &connection->link);
@@ -324,14 +324,14 @@ static void connected(uv_stream_t *listener, int status)
     tt_timer_init(&connection->life, stream->loop, life_fired);
     tt_timer_start(&connection->life, LIFE_MS, 0);
     connection->open = 1;
-    open_side(connection, &connection->asker);
-    if (uv_accept(listener, (uv_stream_t *)&connection->asker.tcp) != 0 ||
-        uv_read_start((uv_stream_t *)&connection->asker.tcp, room, asker_read) != 0) {
-        end(connection);
+    open_side(connection, &connection->client);
+    if (uv_accept(listener, (uv_stream_t *)&connection->client.tcp) != 0 ||
+        uv_read_start((uv_stream_t *)&connection->client.tcp, alloc_buffer, client_read) != 0) {
+        close_connection(connection);
         return;
     }
-    connection->address = address_of(&connection->asker.tcp);
-    make_room(stream, connection);
+    connection->address = address_of(&connection->client.tcp);
+    enforce_limits(stream, connection);
 }
 
 int dns_stream_start(struct dns_stream *stream, struct tt_loop *loop,
@@ -351,7 +351,7 @@ int dns_stream_start(struct dns_stream *stream, struct tt_loop *loop,
 void dns_stream_close(struct dns_stream *stream, uv_close_cb closed)
 {
     while (!tt_list_empty(&stream->connections)) {
-        end(TT_CONTAINER_OF(stream->connections.next, struct connection, link));
+        close_connection(TT_CONTAINER_OF(stream->connections.next, struct connection, link));
     }
     uv_close((uv_handle_t *)&stream->listener, closed);
 }

@@ -26,13 +26,13 @@ static const struct side {
     const char *peer;  /* packet field with the peer's address */
 } sides[SIDES] = {{"ingress", "entering", "saddr"}, {"egress", "leaving", "daddr"}};
 
-struct space {
+struct ns_state {
     char *json;      /* owned; NULL if the object does not exist */
     bool is_changed; /* not yet applied to the ruleset */
 };
 struct isolation {
-    struct tt_map *spaces; /* owned; namespace -> struct ns_state */
-    bool is_behind;        /* at least one namespace has changed */
+    struct tt_map *namespaces; /* owned; namespace -> struct ns_state */
+    bool is_dirty;        /* at least one namespace has changed */
 };
 /* A namespace's ruleset section under construction. */
 struct section {
@@ -48,11 +48,11 @@ struct section {
 
 /* ---- policies ---- */
 
-static void policy_chain(const struct section *section, size_t side, size_t place,
+static void policy_chain(const struct section *section, size_t side, size_t index,
                          char out[NAME_SIZE])
 {
     (void)snprintf(out, NAME_SIZE, "%s-%016llx-%zu", sides[side].chain,
-                   (unsigned long long)tt_str_hash(section->ns), place); /* always fits */
+                   (unsigned long long)tt_str_hash(section->ns), index); /* always fits */
 }
 
 static bool read_range(struct tt_str text, uint32_t *ret_first, uint32_t *ret_last)
@@ -146,12 +146,12 @@ static void write_traffic(struct section *section, size_t side, const char *chai
     }
 }
 
-static void write_policy(struct section *section, size_t side, size_t place, yyjson_val *policy)
+static void write_policy(struct section *section, size_t side, size_t index, yyjson_val *policy)
 {
     char chain[NAME_SIZE];
     size_t i, n;
     yyjson_val *traffic;
-    policy_chain(section, side, place, chain);
+    policy_chain(section, side, index, chain);
     tt_buf_printf(&section->policies, "add chain ip %s %s\n", section->to->table, chain);
     tt_buf_printf(&section->remove_policies, "delete chain ip %s %s\n", section->to->table, chain);
     yyjson_arr_foreach(yyjson_obj_get(policy, sides[side].list), i, n, traffic)
@@ -181,19 +181,19 @@ static yyjson_val *find_pod(const struct section *section, const struct attachme
 }
 
 static void jump_to_policies(struct section *section, size_t side, const char *chain,
-                             yyjson_val *places)
+                             yyjson_val *indexes)
 {
     size_t i, n;
     yyjson_val *item;
     size_t count =
         tt_size_min(yyjson_arr_size(yyjson_obj_get(section->root, "policies")), POLICIES_MAX);
-    yyjson_arr_foreach(places, i, n, item)
+    yyjson_arr_foreach(indexes, i, n, item)
     {
-        int64_t place;
+        int64_t index;
         char policy[NAME_SIZE];
-        if (tt_json_to_i64(item, &place) && place >= 0 && (uint64_t)place < count) {
-            section->is_used[side][place] = 1;
-            policy_chain(section, side, (size_t)place, policy);
+        if (tt_json_to_i64(item, &index) && index >= 0 && (uint64_t)index < count) {
+            section->is_used[side][index] = 1;
+            policy_chain(section, side, (size_t)index, policy);
             tt_buf_printf(&section->pods, "add rule ip %s %s jump %s\n", section->to->table, chain,
                           policy);
         }
@@ -209,13 +209,13 @@ static void write_pod(struct section *section, const struct attachment *pod, str
     tt_ipv4_format(pod->address, address);
     for (size_t side = 0; side < SIDES; side++) {
         const char *map = sides[side].chain;
-        yyjson_val *places = yyjson_obj_get(entry, sides[side].list);
-        if (entry != NULL && yyjson_arr_size(places) == 0) {
+        yyjson_val *indexes = yyjson_obj_get(entry, sides[side].list);
+        if (entry != NULL && yyjson_arr_size(indexes) == 0) {
             continue; /* no policy selects the pod */
         }
         (void)snprintf(chain, sizeof chain, "%s-%s", map, address); /* always fits */
         tt_buf_printf(&section->pods, "add chain ip %s %s\n", table, chain);
-        jump_to_policies(section, side, chain, places);
+        jump_to_policies(section, side, chain, indexes);
         tt_buf_printf(&section->pods,
                       "add rule ip %s %s drop\nadd element ip %s %s { %s : goto %s }\n", table,
                       chain, table, map, address, chain);
@@ -231,22 +231,22 @@ static void write_section(struct section *section)
     TT_AUTO_BUF struct tt_buf chains;
     size_t cursor = 0;
     const struct attachment *pod;
-    size_t place, n;
+    size_t index, n;
     yyjson_val *policy;
     tt_buf_init(&chains, TEXT_MAX);
     while ((pod = attachments_next(section->to->pods, &cursor)) != NULL) {
         struct tt_str name = tt_str_c(pod->name);
-        if (pod != section->to->leaves && tt_str_starts(name, section->ns) &&
+        if (pod != section->to->removed && tt_str_starts(name, section->ns) &&
             name.len > section->ns.len && name.ptr[section->ns.len] == '/') {
             write_pod(section, pod, &chains);
         }
     }
     tt_buf_str(&section->remove, tt_buf_view(&chains));
-    yyjson_arr_foreach(yyjson_obj_get(section->root, "policies"), place, n, policy)
+    yyjson_arr_foreach(yyjson_obj_get(section->root, "policies"), index, n, policy)
     {
-        for (size_t side = 0; place < POLICIES_MAX && side < SIDES; side++) {
-            if (section->is_used[side][place] != 0) {
-                write_policy(section, side, place, policy);
+        for (size_t side = 0; index < POLICIES_MAX && side < SIDES; side++) {
+            if (section->is_used[side][index] != 0) {
+                write_policy(section, side, index, policy);
             }
         }
     }
@@ -279,16 +279,16 @@ static int put_section(struct tt_str ns, yyjson_val *root, const struct isolatio
     return r;
 }
 
-static int apply_space(struct tt_str ns, const struct space *space,
+static int apply_namespace(struct tt_str ns, const struct ns_state *state,
                        const struct isolation_target *to, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_MAX);
     yyjson_doc *doc = NULL;
-    if (space->json == NULL) {
+    if (state->json == NULL) {
         ruleset_drop(to->rules, "isolation", ns);
         return TT_OK;
     }
-    bool is_read = tt_json_read(arena, tt_str_c(space->json), &doc, NULL) == TT_OK;
+    bool is_read = tt_json_read(arena, tt_str_c(state->json), &doc, NULL) == TT_OK;
     int r = put_section(ns, is_read ? yyjson_doc_get_root(doc) : NULL, to, err);
     return r == TT_ETOOLARGE ? put_section(ns, NULL, to, err) : r; /* isolates all of its pods */
 }
@@ -300,76 +300,76 @@ int isolation_apply(struct isolation *isolation, const struct isolation_target *
     struct tt_str ns;
     void *value;
     int r = TT_OK;
-    while (r == TT_OK && tt_map_next(isolation->spaces, &cursor, &ns, &value)) {
-        struct space *space = value;
-        if (!space->is_changed && !target->is_new) {
+    while (r == TT_OK && tt_map_next(isolation->namespaces, &cursor, &ns, &value)) {
+        struct ns_state *state = value;
+        if (!state->is_changed && !target->is_new) {
             continue;
         }
-        r = apply_space(ns, space, target, err);
-        space->is_changed = r != TT_OK;
-        if (r == TT_OK && space->json == NULL) {
-            (void)tt_map_remove(isolation->spaces, ns); /* safe during iteration */
+        r = apply_namespace(ns, state, target, err);
+        state->is_changed = r != TT_OK;
+        if (r == TT_OK && state->json == NULL) {
+            (void)tt_map_remove(isolation->namespaces, ns); /* safe during iteration */
         }
     }
-    isolation->is_behind = r != TT_OK;
+    isolation->is_dirty = r != TT_OK;
     return r;
 }
 
 /* ---- updates ---- */
 
-static void note(struct isolation *isolation, struct space *space)
+static void mark_dirty(struct isolation *isolation, struct ns_state *state)
 {
-    space->is_changed = true;
-    isolation->is_behind = true;
+    state->is_changed = true;
+    isolation->is_dirty = true;
 }
 
 void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str json)
 {
-    struct space *space = tt_map_get(isolation->spaces, ns);
-    if (space == NULL) {
-        space = TT_NEW(struct space);
-        int r = tt_map_set(isolation->spaces, ns, space, NULL);
+    struct ns_state *state = tt_map_get(isolation->namespaces, ns);
+    if (state == NULL) {
+        state = TT_NEW(struct ns_state);
+        int r = tt_map_set(isolation->namespaces, ns, state, NULL);
         TT_ASSERT(r == TT_OK); /* within the informer's limit */
     }
-    tt_free(space->json);
-    space->json = json.len > 0 ? tt_str_xdup(json) : NULL;
-    note(isolation, space);
+    tt_free(state->json);
+    state->json = json.len > 0 ? tt_str_xdup(json) : NULL;
+    mark_dirty(isolation, state);
 }
 
 void isolation_touch(struct isolation *isolation, struct tt_str pod)
 {
     struct tt_str ns = TT_STR("");
-    struct space *space = tt_str_cut(&pod, '/', &ns) ? tt_map_get(isolation->spaces, ns) : NULL;
-    if (space != NULL) {
-        note(isolation, space);
+    struct ns_state *state = tt_str_cut(&pod, '/', &ns) ? tt_map_get(isolation->namespaces, ns) : NULL;
+    if (state != NULL) {
+        mark_dirty(isolation, state);
     }
 }
 
-bool isolation_is_behind(const struct isolation *isolation)
+bool isolation_is_dirty(const struct isolation *isolation)
 {
-    return isolation->is_behind;
+    return isolation->is_dirty;
 }
 
 /* ---- lifecycle ---- */
 
-static void space_free(void *value)
+static void ns_state_free(void *value)
 {
-    struct space *space = value;
-    tt_free(space->json);
-    tt_free(space);
+    struct ns_state *state = value;
+    tt_free(state->json);
+    tt_free(state);
 }
 
 struct isolation *isolation_new(void)
 {
     struct isolation *isolation = TT_NEW(struct isolation);
-    isolation->spaces = tt_map_new(NAMESPACES_MAX, space_free);
+    isolation->namespaces = tt_map_new(NAMESPACES_MAX, ns_state_free);
     return isolation;
 }
 
 void isolation_free(struct isolation *isolation)
 {
     if (isolation != NULL) {
-        tt_map_free(isolation->spaces);
+        tt_map_free(isolation->namespaces);
         tt_free(isolation);
     }
 }

@@ -22,11 +22,11 @@ void isolation_set(struct isolation *isolation, struct tt_str ns, struct tt_str 
 /* Marks the namespace of `pod` (namespace/name) for reapplying, after the pod is added or
  * removed. */
 void isolation_touch(struct isolation *isolation, struct tt_str pod);
-bool isolation_is_behind(const struct isolation *isolation); /* changes are pending */
+bool isolation_is_dirty(const struct isolation *isolation); /* changes are pending */
 
 struct isolation_target {
     const struct attachments *pods;  /* this node's pods */
-    const struct attachment *leaves; /* pod to exclude; NULL = none */
+    const struct attachment *removed; /* pod to exclude; NULL = none */
     struct ruleset *rules;           /* the caller commits */
     const char *table;               /* nftables table name */
     bool is_new;                     /* the ruleset is empty; apply everything */

@@ -89,7 +89,7 @@ void netlink_u32(struct netlink *netlink, uint16_t type, uint32_t value)
 int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err)
 {
     union netlink_message in; /* an ack echoes at most the request */
-    struct nlmsgerr answer;
+    struct nlmsgerr ack;
     if (netlink->is_full) {
         return TT_FAIL(err, TT_ETOOLARGE, "%s: the message is too long", what);
     }
@@ -100,9 +100,9 @@ int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err)
     if (size < 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", what);
     }
-    if ((size_t)size < NLMSG_LENGTH(sizeof answer) || in.header.nlmsg_type != NLMSG_ERROR) {
+    if ((size_t)size < NLMSG_LENGTH(sizeof ack) || in.header.nlmsg_type != NLMSG_ERROR) {
         return TT_FAIL(err, TT_EPROTO, "%s: invalid netlink response", what);
     }
-    memcpy(&answer, in.bytes + NLMSG_HDRLEN, sizeof answer);
-    return answer.error == 0 ? TT_OK : TT_FAIL_ERRNO(err, -answer.error, "%s", what);
+    memcpy(&ack, in.bytes + NLMSG_HDRLEN, sizeof ack);
+    return ack.error == 0 ? TT_OK : TT_FAIL_ERRNO(err, -ack.error, "%s", what);
 }

@@ -33,7 +33,7 @@ enum {
     MAILBOX_MAX = 4096, /* each container may send a request at the same time */
     PATH_SIZE = 512,
     TICK_MS = 2000,
-    SOON_MS = 5,
+    BATCH_MS = 5,
     CONNECTIONS_MAX = 2,
     INFORMERS = 4,
     STALL_MS = 1000, /* this thread is expected to block */
@@ -41,9 +41,9 @@ enum {
     RANGE_BITS_MAX = 29,
     RULES_MAX = 64 << 10,
     VARIABLES_SIZE_MAX = 1 << 20, /* SERVICES_VARIABLES_MAX short lines */
-    QUESTION_MS = 10000
+    SLOW_REQUEST_MS = 10000
 };
-_Static_assert(NETWORK_LEFT_S * 1000 == 2 * TICK_MS, "a drain request times out at its second tick");
+_Static_assert(NETWORK_DRAIN_S * 1000 == 2 * TICK_MS, "a drain request times out at its second tick");
 
 struct network {
     struct network_config config;
@@ -57,16 +57,16 @@ struct network {
     char table[POD_RULES_TABLE_SIZE];         /* nftables table name */
     struct cni_server server;                 /* open when is_listening */
     struct tt_timer tick;                     /* retries failed steps */
-    struct tt_timer soon;                     /* batches changes before applying them */
+    struct tt_timer batch;                     /* batches changes before applying them */
     struct peers *peers;                      /* owned; the other nodes */
     struct services *services;                /* owned */
     struct isolation *isolation;              /* owned */
-    struct tt_list leaving;                   /* network_wait_drained requests */
-    struct dns_server *names;                 /* closed before the loop exits; NULL = not open */
+    struct tt_list draining;                   /* network_wait_drained requests */
+    struct dns_server *dns;                 /* closed before the loop exits; NULL = not open */
     struct overlay_node own;    /* this node; address 0 = no overlay */
     uint32_t mtu;               /* MTU of pod interfaces */
     bool has_range;             /* own.range is set from the podCIDR */
-    bool is_behind;             /* peer changes are not yet applied */
+    bool is_dirty;             /* peer changes are not yet applied */
     bool is_set_up;             /* the kernel is configured for the CIDR */
     bool is_listening;          /* the CNI socket is open */
     bool is_installed;          /* the CNI configuration is installed */
@@ -111,10 +111,10 @@ static void write_result(const struct cni_request *request, const struct pod_lin
 /* Applies network policies to `rules`, excluding the pod `removed` unless NULL. The caller
  * commits. */
 static int apply_isolation(struct network *network, struct ruleset *rules,
-                           const struct attachment *leaves, struct tt_err *err)
+                           const struct attachment *removed, struct tt_err *err)
 {
     const struct isolation_target target = {.pods = network->attachments,
-                                            .leaves = leaves,
+                                            .removed = removed,
                                             .rules = rules,
                                             .table = network->table,
                                             .is_new = rules != network->rules};
@@ -152,13 +152,13 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
     return r != TT_OK ? r : pod_link_add(link, err);
 }
 
-static int attach(struct network *network, const struct cni_request *request, struct tt_buf *answer,
+static int attach(struct network *network, const struct cni_request *request, struct tt_buf *response,
                   struct tt_err *err)
 {
     const struct attachment *pod = NULL;
     char inside[IFNAMSIZ];
     char path[PATH_SIZE];
-    struct pod_link link = {.inside = inside,
+    struct pod_link link = {.pod_ifname = inside,
                             .gateway = attachments_gateway(network->attachments),
                             .mtu = network->mtu};
     (void)snprintf(inside, sizeof inside, "%.*s", TT_STR_ARG(request->interface));
@@ -168,9 +168,9 @@ static int attach(struct network *network, const struct cni_request *request, st
     if (link.namespace_fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "open the pod's network namespace %s", path);
     }
-    const struct attachment_pod told = {request->pod, request->uid};
+    const struct attachment_pod identity = {request->pod, request->uid};
     int r =
-        attachments_add(network->attachments, request->sandbox, &told, request->ports, &pod, err);
+        attachments_add(network->attachments, request->sandbox, &identity, request->ports, &pod, err);
     if (r == TT_OK) {
         r = connect_pod(network, pod, &link, err);
         if (r != TT_OK) {
@@ -179,19 +179,19 @@ static int attach(struct network *network, const struct cni_request *request, st
     }
     (void)close(link.namespace_fd); /* the interface is set up by now */
     if (r == TT_OK) {
-        write_result(request, &link, answer);
+        write_result(request, &link, response);
     }
     return r;
 }
 
-static int handle(void *ctx, const struct cni_request *request, struct tt_buf *answer,
+static int handle(void *ctx, const struct cni_request *request, struct tt_buf *response,
                   struct tt_err *err)
 {
     struct network *network = ctx;
     int r = TT_OK;
     tt_loop_mark(network->loop, "CNI request");
     if (tt_str_eq_c(request->command, "ADD")) {
-        r = attach(network, request, answer, err);
+        r = attach(network, request, response, err);
     } else if (tt_str_eq_c(request->command, "DEL")) {
         r = detach(network, request->sandbox, err);
     }
@@ -204,90 +204,90 @@ static int handle(void *ctx, const struct cni_request *request, struct tt_buf *a
 
 /* ---- requests ---- */
 
-static void question_closed(struct tt_timer *timer)
+static void request_closed(struct tt_timer *timer)
 {
-    struct network_question *question = TT_CONTAINER_OF(timer, struct network_question, wait);
-    question->done(question);
+    struct network_request *request = TT_CONTAINER_OF(timer, struct network_request, wait);
+    request->done(request);
 }
 
-static void question_waits(struct tt_timer *timer)
+static void request_is_slow(struct tt_timer *timer)
 {
     (void)timer;
     TT_LOG(TT_LOG_WARN, "network", "a pod is still waiting for the network thread's service table");
 }
 
-static void take_answer(struct tt_msg *msg)
+static void finish_request(struct tt_msg *msg)
 {
-    struct network_question *question = TT_CONTAINER_OF(msg, struct network_question, msg);
-    tt_timer_close(&question->wait, question_closed);
+    struct network_request *request = TT_CONTAINER_OF(msg, struct network_request, msg);
+    tt_timer_close(&request->wait, request_closed);
 }
 
-static void answer_question(struct network_question *question)
+static void respond(struct network_request *request)
 {
-    question->msg.run = take_answer;
-    int r = tt_mailbox_post_answer(tt_loop_mailbox(question->loop), &question->msg);
+    request->msg.run = finish_request;
+    int r = tt_mailbox_post_response(tt_loop_mailbox(request->loop), &request->msg);
     TT_ASSERT(r == TT_OK); /* the timer keeps that loop alive */
 }
 
-static void tell_services(struct tt_msg *msg)
+static void handle_get_env(struct tt_msg *msg)
 {
-    struct network_question *question = TT_CONTAINER_OF(msg, struct network_question, msg);
-    const struct network *network = question->network;
-    question->is_complete = network->synced_count == INFORMERS;
-    question->left_out =
-        services_variables(network->services, tt_str_c(question->namespace), &question->variables);
-    answer_question(question);
+    struct network_request *request = TT_CONTAINER_OF(msg, struct network_request, msg);
+    const struct network *network = request->network;
+    request->is_complete = network->synced_count == INFORMERS;
+    request->omitted =
+        services_variables(network->services, tt_str_c(request->namespace), &request->variables);
+    respond(request);
 }
 
 /* Completes the drain requests of pods that no Service routes to any more. If `is_tick` is set,
  * also completes those that have waited since the previous tick. */
-static void answer_left(struct network *network, bool is_tick)
+static void complete_drained(struct network *network, bool is_tick)
 {
     struct tt_list *next;
-    for (struct tt_list *node = network->leaving.next; node != &network->leaving; node = next) {
-        struct network_question *question = TT_CONTAINER_OF(node, struct network_question, link);
-        bool is_late = is_tick && question->is_old;
+    for (struct tt_list *node = network->draining.next; node != &network->draining; node = next) {
+        struct network_request *request = TT_CONTAINER_OF(node, struct network_request, link);
+        bool is_late = is_tick && request->is_old;
         next = node->next;
-        question->is_old = is_tick || question->is_old;
-        if (is_late || !services_lead_to(network->services, question->address)) {
+        request->is_old = is_tick || request->is_old;
+        if (is_late || !services_route_to(network->services, request->address)) {
             tt_list_remove(node);
-            answer_question(question);
+            respond(request);
         }
     }
 }
 
-static void begin_to_leave(struct tt_msg *msg)
+static void handle_wait_drained(struct tt_msg *msg)
 {
-    struct network_question *question = TT_CONTAINER_OF(msg, struct network_question, msg);
-    struct network *network = question->network;
-    tt_list_push_back(&network->leaving, &question->link);
-    if (!services_are_behind(network->services)) {
-        answer_left(network, false);
+    struct network_request *request = TT_CONTAINER_OF(msg, struct network_request, msg);
+    struct network *network = request->network;
+    tt_list_push_back(&network->draining, &request->link);
+    if (!services_are_dirty(network->services)) {
+        complete_drained(network, false);
     }
 }
 
-static void ask(struct network *network, struct network_question *question,
+static void post_request(struct network *network, struct network_request *request,
                 void (*run)(struct tt_msg *msg))
 {
-    question->network = network;
-    question->is_complete = false;
-    question->msg.run = run;
-    tt_buf_init(&question->variables, VARIABLES_SIZE_MAX);
-    tt_timer_init(&question->wait, question->loop, question_waits);
-    tt_timer_start(&question->wait, QUESTION_MS, QUESTION_MS);
-    if (tt_loop_post(network->loop, &question->msg) != TT_OK) {
-        take_answer(&question->msg); /* mailbox full: return an empty result */
+    request->network = network;
+    request->is_complete = false;
+    request->msg.run = run;
+    tt_buf_init(&request->variables, VARIABLES_SIZE_MAX);
+    tt_timer_init(&request->wait, request->loop, request_is_slow);
+    tt_timer_start(&request->wait, SLOW_REQUEST_MS, SLOW_REQUEST_MS);
+    if (tt_loop_post(network->loop, &request->msg) != TT_OK) {
+        finish_request(&request->msg); /* mailbox full: return an empty result */
     }
 }
 
-void network_ask(struct network *network, struct network_question *question)
+void network_get_env(struct network *network, struct network_request *request)
 {
-    ask(network, question, tell_services);
+    post_request(network, request, handle_get_env);
 }
 
-void network_ask_left(struct network *network, struct network_question *question)
+void network_wait_drained(struct network *network, struct network_request *request)
 {
-    ask(network, question, begin_to_leave);
+    post_request(network, request, handle_wait_drained);
 }
 
 /* ---- the node ---- */
@@ -295,7 +295,7 @@ void network_ask_left(struct network *network, struct network_question *question
 static int apply_changes(struct network *network, struct ruleset *rules, bool is_new,
                          struct tt_err *err)
 {
-    const struct peers_own own = {.node = network->own,
+    const struct peers_local own = {.node = network->own,
                                   .gateway = attachments_gateway(network->attachments),
                                   .rules = rules,
                                   .table = network->table};
@@ -303,11 +303,11 @@ static int apply_changes(struct network *network, struct ruleset *rules, bool is
     int r = services_apply(network->services, rules, network->table, is_new, err);
     r = r != TT_OK ? r : apply_isolation(network, rules, NULL, err);
     r = r != TT_OK ? r : ruleset_commit(rules, err);
-    network->is_behind = r != TT_OK;
+    network->is_dirty = r != TT_OK;
     return r;
 }
 
-static int make_rules(struct network *network, struct tt_err *err)
+static int rebuild_rules(struct network *network, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf base;
     size_t cursor = 0;
@@ -333,16 +333,16 @@ static int make_rules(struct network *network, struct tt_err *err)
 
 static int set_up(struct network *network, struct tt_err *err)
 {
-    int r = node_link_set_up(attachments_gateway(network->attachments), TT_SERVICE_NAMES, err);
+    int r = node_link_set_up(attachments_gateway(network->attachments), TT_SERVICE_DNS, err);
     if (r == TT_OK && network->own.address != 0) {
         r = overlay_set_up(network->own.address, network->mtu, err);
     }
-    r = r != TT_OK ? r : make_rules(network, err);
+    r = r != TT_OK ? r : rebuild_rules(network, err);
     network->is_set_up = r == TT_OK;
     return r;
 }
 
-static int listen_to_plugin(struct network *network, struct tt_err *err)
+static int start_cni_server(struct network *network, struct tt_err *err)
 {
     char path[PATH_SIZE];
     path_in(network, "/cni.sock", path);
@@ -369,11 +369,11 @@ static int install(struct network *network, struct tt_err *err)
 static int serve(struct network *network, struct tt_err *err)
 {
     int r = TT_OK;
-    if (network->names == NULL) {
-        r = dns_server_new(network->loop, network->services, &network->names, err);
+    if (network->dns == NULL) {
+        r = dns_server_new(network->loop, network->services, &network->dns, err);
     }
     if (r == TT_OK && !network->is_listening) {
-        r = listen_to_plugin(network, err);
+        r = start_cni_server(network, err);
     }
     if (r == TT_OK && !network->is_installed) {
         r = install(network, err);
@@ -382,7 +382,7 @@ static int serve(struct network *network, struct tt_err *err)
 }
 
 /* Performs every setup step and update that is pending and whose preconditions are met. */
-static void go_on(struct network *network)
+static void sync_network(struct network *network)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -393,12 +393,12 @@ static void go_on(struct network *network)
     if (network->synced_count == INFORMERS && network->has_range && !network->is_set_up) {
         r = set_up(network, &err);
     } else if (network->is_set_up &&
-               (network->is_behind || services_are_behind(network->services) ||
-                isolation_is_behind(network->isolation))) {
+               (network->is_dirty || services_are_dirty(network->services) ||
+                isolation_is_dirty(network->isolation))) {
         r = apply_changes(network, network->rules, false, &err);
     }
     if (r == TT_OK) {
-        answer_left(network, false);
+        complete_drained(network, false);
     }
     if (r == TT_OK && network->is_set_up) {
         r = serve(network, &err);
@@ -424,7 +424,7 @@ static bool read_address(yyjson_val *node, uint32_t *ret_address)
     return false;
 }
 
-static void own_range(struct network *network, struct tt_cidr range)
+static void set_pod_cidr(struct network *network, struct tt_cidr range)
 {
     char text[TT_CIDR_TEXT_SIZE];
     if (network->has_range && range.first == network->own.range.first &&
@@ -437,7 +437,7 @@ static void own_range(struct network *network, struct tt_cidr range)
     network->has_range = true;
     network->is_set_up = false; /* the old rules stay until they are replaced */
     attachments_set_range(network->attachments, range);
-    go_on(network);
+    sync_network(network);
 }
 
 static void node_changed(void *ctx, enum tt_informer_change change,
@@ -448,18 +448,18 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     struct overlay_node node = {.address = 0};
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 16 << 20);
     bool is_own = tt_str_eq_c(object->name, network->config.node_name);
-    bool is_there =
+    bool exists =
         change != TT_INFORMER_DELETED && tt_json_read(arena, object->json, &doc, NULL) == TT_OK;
-    yyjson_val *root = is_there ? yyjson_doc_get_root(doc) : NULL;
+    yyjson_val *root = exists ? yyjson_doc_get_root(doc) : NULL;
     bool has_range = tt_cidr_parse(tt_json_get_str(root, "spec.podCIDR"), &node.range) &&
                      node.range.bits <= RANGE_BITS_MAX && node.range.bits >= RANGE_BITS_MIN;
     if (is_own && has_range) { /* this Node is recreated if it is deleted */
-        own_range(network, node.range);
+        set_pod_cidr(network, node.range);
     }
     if (!is_own) {
-        bool is_whole = has_range && read_address(root, &node.address);
-        network->is_behind |= peers_set(network->peers, object->name, is_whole ? &node : NULL);
-        go_on(network);
+        bool is_routable = has_range && read_address(root, &node.address);
+        network->is_dirty |= peers_set(network->peers, object->name, is_routable ? &node : NULL);
+        sync_network(network);
     }
 }
 
@@ -468,7 +468,7 @@ static void node_changed(void *ctx, enum tt_informer_change change,
 typedef void set_object(struct services *services, struct tt_str ns, struct tt_str name,
                         yyjson_val *object);
 
-static void take(struct network *network, enum tt_informer_change change,
+static void update_services(struct network *network, enum tt_informer_change change,
                  const struct tt_informer_object *object, set_object *set)
 {
     if (tt_str_eq_c(object->namespace, "default") && tt_str_eq_c(object->name, "kubernetes")) {
@@ -476,23 +476,23 @@ static void take(struct network *network, enum tt_informer_change change,
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 32 << 20);
     yyjson_doc *doc = NULL;
-    bool is_there =
+    bool exists =
         change != TT_INFORMER_DELETED && tt_json_read(arena, object->json, &doc, NULL) == TT_OK;
     set(network->services, object->namespace, object->name,
-        is_there ? yyjson_doc_get_root(doc) : NULL);
-    tt_timer_start(&network->soon, SOON_MS, 0);
+        exists ? yyjson_doc_get_root(doc) : NULL);
+    tt_timer_start(&network->batch, BATCH_MS, 0);
 }
 
 static void service_changed(void *ctx, enum tt_informer_change change,
                             const struct tt_informer_object *object)
 {
-    take(ctx, change, object, services_set);
+    update_services(ctx, change, object, services_set);
 }
 
 static void slice_changed(void *ctx, enum tt_informer_change change,
                           const struct tt_informer_object *object)
 {
-    take(ctx, change, object, services_set_slice);
+    update_services(ctx, change, object, services_set_slice);
 }
 
 static void isolation_changed(void *ctx, enum tt_informer_change change,
@@ -502,7 +502,7 @@ static void isolation_changed(void *ctx, enum tt_informer_change change,
     if (tt_str_eq_c(object->name, "policies")) { /* the object that the leader writes */
         isolation_set(network->isolation, object->namespace,
                       change != TT_INFORMER_DELETED ? object->json : TT_STR(""));
-        tt_timer_start(&network->soon, SOON_MS, 0);
+        tt_timer_start(&network->batch, BATCH_MS, 0);
     }
 }
 
@@ -514,10 +514,10 @@ static void synced(void *ctx)
         count += tt_informer_is_synced(network->informers[i]) ? 1 : 0;
     }
     network->synced_count = count;
-    go_on(network);
+    sync_network(network);
 }
 
-static void trouble(void *ctx, const struct tt_err *err)
+static void watch_failed(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "network", "failed to watch nodes or services", TT_F_ERR(err));
@@ -532,7 +532,7 @@ struct found {
     char config_dir[PATH_SIZE];
 };
 
-static void take_found(struct tt_msg *msg)
+static void handle_cni_dirs(struct tt_msg *msg)
 {
     struct found *found = TT_CONTAINER_OF(msg, struct found, msg);
     struct network *network = found->network;
@@ -540,13 +540,13 @@ static void take_found(struct tt_msg *msg)
     memcpy(network->config_dir, found->config_dir, PATH_SIZE);
     tt_free(found);
     network->is_installed = false; /* a restarted runtime may have lost the files */
-    go_on(network);
+    sync_network(network);
 }
 
-void network_runtime_found(struct network *network, const char *plugin_dir, const char *config_dir)
+void network_set_cni_dirs(struct network *network, const char *plugin_dir, const char *config_dir)
 {
     struct found *found = TT_NEW(struct found);
-    found->msg.run = take_found;
+    found->msg.run = handle_cni_dirs;
     found->network = network;
     (void)snprintf(found->plugin_dir, PATH_SIZE, "%s", plugin_dir);
     (void)snprintf(found->config_dir, PATH_SIZE, "%s", config_dir);
@@ -555,9 +555,9 @@ void network_runtime_found(struct network *network, const char *plugin_dir, cons
     }
 }
 
-void network_withdraw(const char *config_dir)
+void network_uninstall(const char *config_dir)
 {
-    plugin_files_withdraw(config_dir);
+    plugin_files_uninstall(config_dir);
 }
 
 /* ---- lifecycle ---- */
@@ -565,13 +565,13 @@ void network_withdraw(const char *config_dir)
 static void tick_fired(struct tt_timer *timer)
 {
     struct network *network = TT_CONTAINER_OF(timer, struct network, tick);
-    go_on(network);
-    answer_left(network, true);
+    sync_network(network);
+    complete_drained(network, true);
 }
 
-static void soon_fired(struct tt_timer *timer)
+static void batch_fired(struct tt_timer *timer)
 {
-    go_on(TT_CONTAINER_OF(timer, struct network, soon));
+    sync_network(TT_CONTAINER_OF(timer, struct network, batch));
 }
 
 static int open_client(struct network *network, struct tt_err *err)
@@ -604,7 +604,7 @@ static int open_informers(struct network *network, struct tt_err *err)
                                                   .resource = watched[i].resource,
                                                   .changed = watched[i].changed,
                                                   .synced = synced,
-                                                  .trouble = trouble,
+                                                  .on_error = watch_failed,
                                                   .ctx = network};
         r = tt_informer_new(&config, &network->informers[i], err);
         network->informer_count += r == TT_OK ? 1 : 0;
@@ -618,7 +618,7 @@ static void loop_started(void *ctx)
     struct tt_err *err = &network->failure;
     tt_timer_init(&network->tick, network->loop, tick_fired);
     tt_timer_start(&network->tick, TICK_MS, TICK_MS);
-    tt_timer_init(&network->soon, network->loop, soon_fired);
+    tt_timer_init(&network->batch, network->loop, batch_fired);
     if (open_client(network, err) != TT_OK || open_informers(network, err) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "network", "failed to start the pod network", TT_F_ERR(err));
     }
@@ -641,9 +641,9 @@ static void loop_stopping(void *ctx)
 {
     struct network *network = ctx;
     tt_timer_close(&network->tick, NULL);
-    tt_timer_close(&network->soon, NULL);
-    if (network->names != NULL) {
-        dns_server_close(network->names);
+    tt_timer_close(&network->batch, NULL);
+    if (network->dns != NULL) {
+        dns_server_close(network->dns);
     }
     if (network->is_listening) {
         cni_server_close(&network->server);
@@ -672,7 +672,7 @@ int network_new(const struct network_config *config, struct network **ret_networ
     }
     network->mtu = node_link_mtu(network->own.address);
     network->peers = peers_new();
-    tt_list_init(&network->leaving);
+    tt_list_init(&network->draining);
     network->services = services_new();
     network->isolation = isolation_new();
     api_service_set(network->services, config->servers, config->server_count);

@@ -28,15 +28,15 @@ int network_new(const struct network_config *config, struct network **ret_networ
                 struct tt_err *err) TT_MUST_USE;
 /* Sets the runtime's CNI plugin and configuration directories. Call whenever the runtime becomes
  * ready. The strings are copied. */
-void network_runtime_found(struct network *network, const char *plugin_dir, const char *config_dir);
+void network_set_cni_dirs(struct network *network, const char *plugin_dir, const char *config_dir);
 /* A request from a pod sync step. The caller owns it again once `done` is called. */
-struct network_question {
+struct network_request {
     struct tt_loop *loop;                            /* borrowed; the caller's loop */
-    void (*done)(struct network_question *question); /* once, on that loop, never synchronously */
+    void (*done)(struct network_request *request); /* once, on that loop, never synchronously */
     const char *namespace;   /* borrowed; for network_get_env; "" = API Service only */
     uint32_t address;        /* for network_wait_drained; otherwise 0 */
     struct tt_buf variables; /* result of services_variables; caller frees */
-    size_t left_out;         /* result: Services over the limit */
+    size_t omitted;         /* result: Services over the limit */
     bool is_complete;        /* result: all Services have been listed */
     struct network *network; /* internal until done, as are those below */
     struct tt_msg msg;       /* carries the request and the response */
@@ -45,13 +45,13 @@ struct network_question {
     struct tt_timer wait;    /* keeps the caller's loop alive; logs delays */
 };
 /* Requests the current Service environment variables for containers in request->namespace. */
-void network_ask(struct network *network, struct network_question *question);
+void network_get_env(struct network *network, struct network_request *request);
 /* network_wait_drained completes when no Service routes to request->address any more, or after at
  * most NETWORK_DRAIN_S seconds. */
-enum { NETWORK_LEFT_S = 4 };
-void network_ask_left(struct network *network, struct network_question *question);
+enum { NETWORK_DRAIN_S = 4 };
+void network_wait_drained(struct network *network, struct network_request *request);
 /* Removes the CNI configuration, so that the runtime falls back to its other configurations. */
-void network_withdraw(const char *config_dir);
+void network_uninstall(const char *config_dir);
 /* Stops the network thread. Running pods keep their connectivity. Accepts NULL. */
 void network_free(struct network *network);
 

@@ -12,7 +12,7 @@
 
 #include "agent/network/netlink.h"
 
-enum { LOOPBACK_INDEX = 1, WHOLE_ADDRESS = 32, WRAPPING = 50, MTU_DEFAULT = 1500 };
+enum { LOOPBACK_INDEX = 1, HOST_PREFIX_LEN = 32, VXLAN_OVERHEAD = 50, MTU_DEFAULT = 1500 };
 
 static int set_forwarding(struct tt_err *err)
 {
@@ -29,7 +29,7 @@ static int set_forwarding(struct tt_err *err)
 static int add_address(struct netlink *netlink, uint32_t address, struct tt_err *err)
 {
     const struct ifaddrmsg message = {.ifa_family = AF_INET,
-                                      .ifa_prefixlen = WHOLE_ADDRESS,
+                                      .ifa_prefixlen = HOST_PREFIX_LEN,
                                       .ifa_scope = RT_SCOPE_UNIVERSE,
                                       .ifa_index = LOOPBACK_INDEX};
     netlink_begin(netlink, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, &message, sizeof message);
@@ -38,14 +38,14 @@ static int add_address(struct netlink *netlink, uint32_t address, struct tt_err 
     return netlink_send(netlink, "add an address to the loopback interface", err);
 }
 
-int node_link_set_up(uint32_t gateway, uint32_t names, struct tt_err *err)
+int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err)
 {
     struct netlink netlink;
     int r = set_forwarding(err);
     r = r != TT_OK ? r : netlink_open(&netlink, err);
     if (r == TT_OK) {
         r = add_address(&netlink, gateway, err);
-        r = r != TT_OK ? r : add_address(&netlink, names, err);
+        r = r != TT_OK ? r : add_address(&netlink, dns_address, err);
         netlink_close(&netlink);
     }
     return r;
@@ -68,7 +68,7 @@ uint32_t node_link_mtu(uint32_t node_address)
     struct ifaddrs *all = NULL;
     uint32_t mtu = MTU_DEFAULT;
     if (getifaddrs(&all) != 0) {
-        return MTU_DEFAULT - WRAPPING;
+        return MTU_DEFAULT - VXLAN_OVERHEAD;
     }
     for (const struct ifaddrs *one = all; one != NULL; one = one->ifa_next) {
         struct sockaddr_in address;
@@ -82,5 +82,5 @@ uint32_t node_link_mtu(uint32_t node_address)
         }
     }
     freeifaddrs(all);
-    return mtu > NODE_LINK_MTU_MIN + WRAPPING ? mtu - WRAPPING : NODE_LINK_MTU_MIN;
+    return mtu > NODE_LINK_MTU_MIN + VXLAN_OVERHEAD ? mtu - VXLAN_OVERHEAD : NODE_LINK_MTU_MIN;
 }

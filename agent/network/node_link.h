@@ -12,7 +12,7 @@ enum { NODE_LINK_MTU_MIN = 1280 };
 
 /* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
  * changes to other interfaces cannot affect them. */
-int node_link_set_up(uint32_t gateway, uint32_t names, struct tt_err *err) TT_MUST_USE;
+int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err) TT_MUST_USE;
 /* Returns the pod MTU: the MTU of the interface that has `node_address`, minus the VXLAN
  * overhead. */
 uint32_t node_link_mtu(uint32_t node_address);

@@ -14,7 +14,7 @@
 
 #include "agent/network/netlink.h"
 
-enum { MAC_SIZE = 6, NETWORK_ID = 8473, OWN = 1 /* gateway's offset in a pod CIDR */ };
+enum { MAC_SIZE = 6, NETWORK_ID = 8473, GATEWAY = 1 /* gateway's offset in a pod CIDR */ };
 
 static void mac_of(uint32_t address, uint8_t out[MAC_SIZE])
 {
@@ -61,7 +61,7 @@ static int remove_link(struct netlink *netlink, struct tt_err *err)
 }
 
 /* Reports whether the interface was created for `address`, based on its MAC. */
-static bool is_made_with(uint32_t address)
+static bool has_local_address(uint32_t address)
 {
     struct ifreq request = {.ifr_name = OVERLAY_LINK};
     uint8_t mac[MAC_SIZE];
@@ -77,13 +77,13 @@ static bool is_made_with(uint32_t address)
 int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err)
 {
     struct netlink netlink;
-    bool is_there = if_nametoindex(OVERLAY_LINK) != 0;
-    if (is_there && is_made_with(address)) {
+    bool exists = if_nametoindex(OVERLAY_LINK) != 0;
+    if (exists && has_local_address(address)) {
         return TT_OK; /* left by a previous agent, and in use */
     }
     int r = netlink_open(&netlink, err);
     if (r == TT_OK) {
-        r = is_there ? remove_link(&netlink, err) : TT_OK;
+        r = exists ? remove_link(&netlink, err) : TT_OK;
         r = r != TT_OK ? r : add_link(&netlink, address, mtu, err);
         netlink_close(&netlink);
     }
@@ -107,7 +107,7 @@ static int send_route(struct netlink *netlink, const struct overlay_node *node, 
                   is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0, &route, sizeof route);
     netlink_u32(netlink, RTA_DST, htonl(node->range.first));
     netlink_u32(netlink, RTA_OIF, if_nametoindex(OVERLAY_LINK));
-    netlink_u32(netlink, RTA_GATEWAY, htonl(node->range.first + OWN));
+    netlink_u32(netlink, RTA_GATEWAY, htonl(node->range.first + GATEWAY));
     if (is_new) {
         netlink_u32(netlink, RTA_PREFSRC, htonl(gateway));
     }
@@ -119,16 +119,16 @@ static int send_route(struct netlink *netlink, const struct overlay_node *node, 
 static int send_neighbour(struct netlink *netlink, const struct overlay_node *node, uint8_t family,
                           bool is_new, struct tt_err *err)
 {
-    bool is_outer = family == AF_BRIDGE;
+    bool is_fdb = family == AF_BRIDGE;
     const struct ndmsg neighbour = {.ndm_family = family,
                                     .ndm_ifindex = (int)if_nametoindex(OVERLAY_LINK),
                                     .ndm_state = NUD_PERMANENT,
-                                    .ndm_flags = is_outer ? NTF_SELF : 0};
+                                    .ndm_flags = is_fdb ? NTF_SELF : 0};
     uint8_t mac[MAC_SIZE];
     mac_of(node->address, mac);
     netlink_begin(netlink, is_new ? RTM_NEWNEIGH : RTM_DELNEIGH,
                   is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0, &neighbour, sizeof neighbour);
-    netlink_u32(netlink, NDA_DST, htonl(is_outer ? node->address : node->range.first + OWN));
+    netlink_u32(netlink, NDA_DST, htonl(is_fdb ? node->address : node->range.first + GATEWAY));
     netlink_attr(netlink, NDA_LLADDR, mac, sizeof mac);
     return netlink_send(netlink, "update the neighbour entry of another node", err);
 }

@@ -12,12 +12,12 @@
 enum { PEERS_MAX = 1 << 16, TEXT_SIZE = 1024 };
 
 struct peer {
-    struct overlay_node wanted; /* valid if has_desired */
-    struct overlay_node used;   /* kernel state; valid if is_applied */
-    bool has_wanted;            /* the Node has a CIDR and an address */
-    bool is_used;               /* the route exists */
+    struct overlay_node desired; /* valid if has_desired */
+    struct overlay_node applied;   /* kernel state; valid if is_applied */
+    bool has_desired;            /* the Node has a CIDR and an address */
+    bool is_applied;               /* the route exists */
     bool is_changed;            /* desired differs from applied, or apply failed */
-    bool is_refused;            /* the conflict has been logged */
+    bool is_rejected;            /* the conflict has been logged */
 };
 struct peers {
     struct tt_map *all; /* owned; node name -> struct peer */
@@ -43,29 +43,29 @@ bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_nod
     if (peer == NULL) {
         return false;
     }
-    peer->has_wanted = node != NULL;
-    peer->wanted = node != NULL ? *node : peer->wanted;
-    peer->is_changed = node == NULL || !peer->is_used || !is_same(node, &peer->used);
+    peer->has_desired = node != NULL;
+    peer->desired = node != NULL ? *node : peer->desired;
+    peer->is_changed = node == NULL || !peer->is_applied || !is_same(node, &peer->applied);
     return peer->is_changed;
 }
 
 /* Returns the node whose CIDR or address conflicts with `peer`, or "" if there is none. Nodes on
  * this machine may share its address and need no route. */
-static struct tt_str owner_of(const struct peers *peers, const struct peers_own *own,
+static struct tt_str find_conflict(const struct peers *peers, const struct peers_local *own,
                               const struct peer *peer)
 {
     size_t cursor = 0;
     struct tt_str name;
     void *value;
-    if (tt_cidr_overlaps(peer->wanted.range, own->node.range)) {
+    if (tt_cidr_overlaps(peer->desired.range, own->node.range)) {
         return TT_STR("(this node)");
     }
     while (tt_map_next(peers->all, &cursor, &name, &value)) {
         const struct peer *other = value;
-        if (other != peer && other->is_used &&
-            (tt_cidr_overlaps(peer->wanted.range, other->used.range) ||
-             (peer->wanted.address == other->used.address &&
-              peer->wanted.address != own->node.address))) {
+        if (other != peer && other->is_applied &&
+            (tt_cidr_overlaps(peer->desired.range, other->applied.range) ||
+             (peer->desired.address == other->applied.address &&
+              peer->desired.address != own->node.address))) {
             return name;
         }
     }
@@ -74,7 +74,7 @@ static struct tt_str owner_of(const struct peers *peers, const struct peers_own 
 
 /* ---- kernel updates ---- */
 
-static int put_rules(const struct peers_own *own, struct tt_str name, const struct peer *peer,
+static int put_rules(const struct peers_local *own, struct tt_str name, const struct peer *peer,
                      struct tt_err *err)
 {
     static const char text[] = "%s element ip %s pod_ranges { %s }\n"
@@ -83,23 +83,23 @@ static int put_rules(const struct peers_own *own, struct tt_str name, const stru
     char address[TT_IPV4_TEXT_SIZE];
     char add[TEXT_SIZE];
     char remove[TEXT_SIZE];
-    tt_cidr_format(peer->wanted.range, range);
-    tt_ipv4_format(peer->wanted.address, address);
+    tt_cidr_format(peer->desired.range, range);
+    tt_ipv4_format(peer->desired.address, address);
     (void)snprintf(add, sizeof add, text, "add", own->table, range, "add", own->table, address);
     (void)snprintf(remove, sizeof remove, text, "delete", own->table, range, "delete", own->table,
                    address);
     return ruleset_put(own->rules, "node", name, tt_str_c(add), tt_str_c(remove), err);
 }
 
-static void use(struct tt_str name, struct peer *peer, const struct peers_own *own)
+static void add_peer(struct tt_str name, struct peer *peer, const struct peers_local *own)
 {
     struct tt_err err;
     tt_err_init(&err);
-    bool is_here = peer->wanted.address == own->node.address;
-    int r = is_here ? TT_OK : overlay_add(&peer->wanted, own->gateway, &err);
+    bool is_local = peer->desired.address == own->node.address;
+    int r = is_local ? TT_OK : overlay_add(&peer->desired, own->gateway, &err);
     r = r != TT_OK ? r : put_rules(own, name, peer, &err);
-    peer->used = peer->wanted;
-    peer->is_used = r == TT_OK;
+    peer->applied = peer->desired;
+    peer->is_applied = r == TT_OK;
     peer->is_changed = r != TT_OK;
     if (r != TT_OK) {
         TT_LOG(TT_LOG_WARN, "network", "failed to add the route to a node's pods; will retry",
@@ -107,28 +107,28 @@ static void use(struct tt_str name, struct peer *peer, const struct peers_own *o
     }
 }
 
-static void leave(struct tt_str name, struct peer *peer, const struct peers_own *own)
+static void remove_peer(struct tt_str name, struct peer *peer, const struct peers_local *own)
 {
-    if (peer->used.address != own->node.address) {
-        overlay_remove(&peer->used);
+    if (peer->applied.address != own->node.address) {
+        overlay_remove(&peer->applied);
     }
     ruleset_drop(own->rules, "node", name);
-    peer->is_used = false;
+    peer->is_applied = false;
 }
 
-static void refuse(struct tt_str name, struct peer *peer, struct tt_str owner)
+static void reject_peer(struct tt_str name, struct peer *peer, struct tt_str owner)
 {
     char text[128];
-    if (!peer->is_refused) {
+    if (!peer->is_rejected) {
         (void)snprintf(text, sizeof text, "CIDR or address is in use by node %.*s", TT_STR_ARG(owner));
         TT_LOG(TT_LOG_WARN, "network",
                "the pods of a node are unreachable: its Node conflicts with another node",
                TT_F_STR("name", name), TT_F_C("err", text));
     }
-    peer->is_refused = true;
+    peer->is_rejected = true;
 }
 
-void peers_apply(struct peers *peers, const struct peers_own *own, bool is_new)
+void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new)
 {
     size_t cursor = 0;
     struct tt_str name;
@@ -136,23 +136,23 @@ void peers_apply(struct peers *peers, const struct peers_own *own, bool is_new)
     while (tt_map_next(peers->all, &cursor, &name, &value)) { /* removals first, to free CIDRs */
         struct peer *peer = value;
 
-        if (peer->is_used && peer->is_changed) {
-            leave(name, peer, own);
+        if (peer->is_applied && peer->is_changed) {
+            remove_peer(name, peer, own);
         }
         peer->is_changed |= is_new;
     }
     cursor = 0;
     while (tt_map_next(peers->all, &cursor, &name, &value)) {
         struct peer *peer = value;
-        if (!peer->has_wanted) {
+        if (!peer->has_desired) {
             (void)tt_map_remove(peers->all, name); /* safe during iteration */
         } else if (peer->is_changed) {
-            struct tt_str owner = owner_of(peers, own, peer);
+            struct tt_str owner = find_conflict(peers, own, peer);
             if (owner.len > 0) {
-                refuse(name, peer, owner);
+                reject_peer(name, peer, owner);
             } else {
-                peer->is_refused = false;
-                use(name, peer, own);
+                peer->is_rejected = false;
+                add_peer(name, peer, own);
             }
         }
     }

@@ -19,13 +19,13 @@ void peers_free(struct peers *peers); /* keeps the routes; accepts NULL */
  * true if peers_apply has work to do. */
 bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node);
 
-struct peers_own {
+struct peers_local {
     struct overlay_node node; /* this node */
     uint32_t gateway;         /* this node's gateway address */
     struct ruleset *rules;    /* receives the peers' rules; the caller commits */
     const char *table;        /* nftables table name */
 };
 /* Applies pending peer changes to the kernel. Set `is_new` if `own` changed since the last call. */
-void peers_apply(struct peers *peers, const struct peers_own *own, bool is_new);
+void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new);
 
 #endif

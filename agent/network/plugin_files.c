@@ -30,7 +30,7 @@ static int read_plugin(struct tt_buf *ret_program, struct tt_err *err)
 }
 
 /* Writes the executable unless an identical one is already installed. */
-static int put_program(const char *directory, const char *name, const struct tt_buf *program,
+static int install_binary(const char *directory, const char *name, const struct tt_buf *program,
                        struct tt_err *err)
 {
     char path[PATH_SIZE];
@@ -43,16 +43,16 @@ static int put_program(const char *directory, const char *name, const struct tt_
     return tt_file_write_atomic(path, tt_buf_view(program), PROGRAM_MODE, err);
 }
 
-static int put_programs(const char *directory, struct tt_err *err)
+static int install_binaries(const char *directory, struct tt_err *err)
 {
     char loopback[PATH_SIZE];
     TT_AUTO_BUF struct tt_buf program = {.ptr = NULL};
     (void)snprintf(loopback, sizeof loopback, "%s/loopback", directory);
     int r = read_plugin(&program, err);
-    r = r != TT_OK ? r : tt_dir_make(directory, PROGRAM_MODE, err);
-    r = r != TT_OK ? r : put_program(directory, PLUGIN, &program, err);
+    r = r != TT_OK ? r : tt_dir_create(directory, PROGRAM_MODE, err);
+    r = r != TT_OK ? r : install_binary(directory, PLUGIN, &program, err);
     if (r == TT_OK && !tt_path_exists(loopback)) { /* an existing one works too */
-        r = put_program(directory, "loopback", &program, err);
+        r = install_binary(directory, "loopback", &program, err);
     }
     return r;
 }
@@ -63,8 +63,8 @@ int plugin_files_install(const char *plugin_dir, const char *config_dir, const c
     TT_AUTO_BUF struct tt_buf text = {0};
     struct tt_json_writer json;
     char path[PATH_SIZE];
-    int r = put_programs(plugin_dir, err);
-    r = r != TT_OK ? r : tt_dir_make(config_dir, PROGRAM_MODE, err);
+    int r = install_binaries(plugin_dir, err);
+    r = r != TT_OK ? r : tt_dir_create(config_dir, PROGRAM_MODE, err);
     if (r != TT_OK) {
         return r;
     }
@@ -87,7 +87,7 @@ int plugin_files_install(const char *plugin_dir, const char *config_dir, const c
     return tt_file_write_atomic(path, tt_buf_view(&text), CONFIG_MODE, err);
 }
 
-void plugin_files_withdraw(const char *config_dir)
+void plugin_files_uninstall(const char *config_dir)
 {
     char path[PATH_SIZE];
     (void)snprintf(path, sizeof path, "%s/" CONFIGURATION, config_dir);

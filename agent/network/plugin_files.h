@@ -13,6 +13,6 @@
 int plugin_files_install(const char *plugin_dir, const char *config_dir, const char *socket,
                          struct tt_err *err) TT_MUST_USE;
 /* Removes the configuration, so that the runtime falls back to its other configurations. */
-void plugin_files_withdraw(const char *config_dir);
+void plugin_files_uninstall(const char *config_dir);
 
 #endif

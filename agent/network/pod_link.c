@@ -15,7 +15,7 @@
 
 #include "agent/network/netlink.h"
 
-enum { MAC_SIZE = 6, WHOLE_ADDRESS = 32, LOOPBACK_INDEX = 1 };
+enum { MAC_SIZE = 6, HOST_PREFIX_LEN = 32, LOOPBACK_INDEX = 1 };
 
 /* Derives a locally administered MAC from `address`. */
 static void mac_of(uint32_t address, uint8_t out[MAC_SIZE])
@@ -53,7 +53,7 @@ static int add_pair(struct netlink *node, const struct pod_link *link, struct tt
     netlink_text(node, IFLA_INFO_KIND, "veth");
     size_t data = netlink_nest(node, IFLA_INFO_DATA, NULL, 0);
     size_t other = netlink_nest(node, VETH_INFO_PEER, &peer, sizeof peer);
-    add_end(node, link->inside, link->address, link->mtu);
+    add_end(node, link->pod_ifname, link->address, link->mtu);
     netlink_u32(node, IFLA_NET_NS_FD, (uint32_t)link->namespace_fd);
     netlink_nest_end(node, other);
     netlink_nest_end(node, data);
@@ -86,7 +86,7 @@ static int add_route(struct netlink *netlink, int index, uint32_t address, uint3
                      struct tt_err *err)
 {
     const struct rtmsg route = {.rtm_family = AF_INET,
-                                .rtm_dst_len = WHOLE_ADDRESS,
+                                .rtm_dst_len = HOST_PREFIX_LEN,
                                 .rtm_table = RT_TABLE_MAIN,
                                 .rtm_protocol = RTPROT_STATIC,
                                 .rtm_scope = RT_SCOPE_LINK,
@@ -113,7 +113,7 @@ static int add_default_route(struct netlink *netlink, uint32_t gateway, struct t
 static int add_address(struct netlink *netlink, int index, uint32_t address, struct tt_err *err)
 {
     const struct ifaddrmsg message = {.ifa_family = AF_INET,
-                                      .ifa_prefixlen = WHOLE_ADDRESS,
+                                      .ifa_prefixlen = HOST_PREFIX_LEN,
                                       .ifa_scope = RT_SCOPE_UNIVERSE,
                                       .ifa_index = (uint32_t)index};
     netlink_begin(netlink, RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, &message, sizeof message);
@@ -123,7 +123,7 @@ static int add_address(struct netlink *netlink, int index, uint32_t address, str
 }
 
 /* Looks up the pod-side interface index by name; netlink reports it only as IFLA_LINK. */
-static int index_inside(struct netlink *pod, const char *name, int *ret_index, struct tt_err *err)
+static int pod_ifindex(struct netlink *pod, const char *name, int *ret_index, struct tt_err *err)
 {
     struct ifreq request = {.ifr_ifindex = 0};
     (void)snprintf(request.ifr_name, sizeof request.ifr_name, "%s", name);
@@ -134,10 +134,10 @@ static int index_inside(struct netlink *pod, const char *name, int *ret_index, s
     return TT_OK;
 }
 
-static int fill_pod(struct netlink *pod, const struct pod_link *link, struct tt_err *err)
+static int configure_pod(struct netlink *pod, const struct pod_link *link, struct tt_err *err)
 {
     int index = 0;
-    int r = index_inside(pod, link->inside, &index, err);
+    int r = pod_ifindex(pod, link->pod_ifname, &index, err);
     r = r != TT_OK ? r : set_up(pod, LOOPBACK_INDEX, err);
     r = r != TT_OK ? r : set_up(pod, index, err);
     r = r != TT_OK ? r : add_address(pod, index, link->address, err);
@@ -148,7 +148,7 @@ static int fill_pod(struct netlink *pod, const struct pod_link *link, struct tt_
 
 /* Enables route_localnet, so that processes on the node can reach host ports through 127.0.0.1.
  * Packets that the pod sends to loopback addresses are dropped (pod_rules.c). */
-static int let_loopback_out(struct netlink *node, int index, struct tt_err *err)
+static int enable_route_localnet(struct netlink *node, int index, struct tt_err *err)
 {
     const struct ifinfomsg link = {.ifi_index = index};
     netlink_begin(node, RTM_NEWLINK, 0, &link, sizeof link);
@@ -162,16 +162,16 @@ static int let_loopback_out(struct netlink *node, int index, struct tt_err *err)
     return netlink_send(node, "enable route_localnet on the pod's veth pair", err);
 }
 
-static int fill(struct netlink *node, const struct pod_link *link, struct tt_err *err)
+static int configure(struct netlink *node, const struct pod_link *link, struct tt_err *err)
 {
     struct netlink pod;
     int index = (int)if_nametoindex(link->name);
     int r = add_neighbour(node, index, link->address, err);
-    r = r != TT_OK ? r : let_loopback_out(node, index, err);
+    r = r != TT_OK ? r : enable_route_localnet(node, index, err);
     r = r != TT_OK ? r : add_route(node, index, link->address, link->gateway, err);
     r = r != TT_OK ? r : netlink_open_in(&pod, link->namespace_fd, err);
     if (r == TT_OK) {
-        r = fill_pod(&pod, link, err);
+        r = configure_pod(&pod, link, err);
         netlink_close(&pod);
     }
     return r;
@@ -186,7 +186,7 @@ int pod_link_add(const struct pod_link *link, struct tt_err *err)
     }
     r = add_pair(&node, link, err);
     if (r == TT_OK) {
-        r = fill(&node, link, err);
+        r = configure(&node, link, err);
         if (r != TT_OK) {
             TT_IGNORE(pod_link_remove(link->name, NULL)); /* report the first error */
         }

@@ -17,7 +17,7 @@
 
 struct pod_link {
     char name[IFNAMSIZ]; /* host-side interface name */
-    const char *inside;  /* pod-side interface name, e.g. "eth0" */
+    const char *pod_ifname;  /* pod-side interface name, e.g. "eth0" */
     int namespace_fd;    /* the pod's network namespace */
     uint32_t address;    /* pod IP */
     uint32_t gateway;    /* the node's address as seen by pods */

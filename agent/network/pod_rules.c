@@ -26,10 +26,10 @@
     "rule spoofed iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK                             \
     "\" } fib saddr . iif oif missing drop"
 
-#define STRANGER_ASKS                                                                              \
-    "rule knowing ip daddr " TT_SERVICE_NAMES_TEXT " iifname != { \"lo\", \"" POD_LINK_PREFIX      \
+#define REJECT_EXTERNAL_DNS                                                                              \
+    "rule knowing ip daddr " TT_SERVICE_DNS_TEXT " iifname != { \"lo\", \"" POD_LINK_PREFIX      \
     "*\" } reject"
-#define REFUSED(chain) "rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject"
+#define REJECT_NO_ENDPOINTS(chain) "rule " chain " ip daddr " TT_SERVICE_RANGE_TEXT " reject"
 #define ADDRESS_PORTS                                                                              \
     "map address_ports { type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service; }"
 
@@ -76,7 +76,7 @@ void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, s
         SPOOFED,
         "chain wrapped { type filter hook input priority 0; }",
         "chain knowing { type filter hook input priority 0; }",
-        STRANGER_ASKS,
+        REJECT_EXTERNAL_DNS,
         "chain to_pod",
         "rule to_pod dnat ip to ip daddr . meta l4proto . th dport map @address_ports",
         "rule to_pod dnat ip to meta l4proto . th dport map @ports",
@@ -91,10 +91,10 @@ void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, s
         "rule asking ip daddr 127.0.0.0/8 jump to_pod",
         "rule asking ip daddr != 127.0.0.0/8 fib daddr type local jump to_node",
         "chain handing_on { type filter hook forward priority 0; }",
-        REFUSED("handing_on"),
+        REJECT_NO_ENDPOINTS("handing_on"),
         "chain sending { type filter hook output priority 0; }",
         "rule sending oifname \"lo\" accept",
-        REFUSED("sending"),
+        REJECT_NO_ENDPOINTS("sending"),
         "map leaving { type ipv4_addr : verdict; }",
         "chain leaving { type filter hook forward priority 10; }",
         "rule leaving ct state established,related accept",

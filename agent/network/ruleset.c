@@ -25,7 +25,7 @@ struct ruleset {
     char *base;                /* owned */
     struct tt_map *sections;   /* owned; key -> struct section */
     struct tt_list changed;    /* sections awaiting commit */
-    bool is_known;             /* the kernel's table matches `applied` */
+    bool is_in_sync;             /* the kernel's table matches `applied` */
 };
 
 static void section_free(void *value)
@@ -38,14 +38,14 @@ static void section_free(void *value)
     tt_free(section);
 }
 
-static void note(struct ruleset *ruleset, struct section *section)
+static void mark_changed(struct ruleset *ruleset, struct section *section)
 {
     if (tt_list_empty(&section->link)) {
         tt_list_push_back(&ruleset->changed, &section->link);
     }
 }
 
-static void want(struct section *section, char *add, char *remove)
+static void set_desired(struct section *section, char *add, char *remove)
 {
     tt_free(section->add);
     tt_free(section->remove);
@@ -79,8 +79,8 @@ int ruleset_put(struct ruleset *ruleset, const char *kind, struct tt_str name, s
             return TT_WRAP(err, r, "add a section to the nftables ruleset");
         }
     }
-    want(section, tt_str_xdup(add), tt_str_xdup(remove));
-    note(ruleset, section);
+    set_desired(section, tt_str_xdup(add), tt_str_xdup(remove));
+    mark_changed(ruleset, section);
     return TT_OK;
 }
 
@@ -89,8 +89,8 @@ void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name)
     char text[KEY_SIZE];
     struct section *section = tt_map_get(ruleset->sections, key_of(kind, name, text));
     if (section != NULL) {
-        want(section, NULL, NULL);
-        note(ruleset, section);
+        set_desired(section, NULL, NULL);
+        mark_changed(ruleset, section);
     }
 }
 
@@ -155,7 +155,7 @@ static void write_changes(struct ruleset *ruleset, struct tt_buf *commands)
     }
 }
 
-static void settle(struct ruleset *ruleset)
+static void mark_applied(struct ruleset *ruleset)
 {
     struct tt_list *node;
     while ((node = tt_list_pop_front(&ruleset->changed)) != NULL) {
@@ -174,7 +174,7 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf commands;
     tt_buf_init(&commands, TEXT_MAX);
     int r = TT_EIO;
-    if (ruleset->is_known) {
+    if (ruleset->is_in_sync) {
         write_changes(ruleset, &commands);
         r = run(&commands, NULL); /* on any error, try a full replacement */
         tt_buf_reset(&commands);
@@ -183,9 +183,9 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
         write_all(ruleset, &commands);
         r = run(&commands, err);
     }
-    ruleset->is_known = r == TT_OK;
+    ruleset->is_in_sync = r == TT_OK;
     if (r == TT_OK) {
-        settle(ruleset);
+        mark_applied(ruleset);
     }
     return r;
 }

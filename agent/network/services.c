@@ -48,15 +48,15 @@ struct service {
     struct tt_list slices;
     struct ports ports;
     uint32_t address;      /* cluster IP; 0 = none */
-    char *other_name;      /* owned; NULL unless type is ExternalName */
-    bool is_there;         /* false if known only from its slices */
+    char *external_name;      /* owned; NULL unless type is ExternalName */
+    bool exists;         /* false if known only from its slices */
     bool is_sticky;        /* sessionAffinity is ClientIP */
     bool is_changed;       /* not yet applied to the ruleset */
 };
 struct services {
     struct tt_map *all;    /* owned; key -> struct service */
     struct tt_map *slices; /* owned; namespace/name -> struct slice */
-    bool is_behind;        /* at least one Service has changed */
+    bool is_dirty;        /* at least one Service has changed */
 };
 
 static struct tt_str key_of(struct tt_str ns, struct tt_str name, char out[KEY_SIZE])
@@ -109,7 +109,7 @@ static void read_ports(yyjson_val *list, struct ports *ports)
 
 /* Reports whether `address` is a valid endpoint: not unspecified, loopback, link-local or
  * multicast. */
-static bool may_lead_to(uint32_t address)
+static bool is_valid_endpoint(uint32_t address)
 {
     uint32_t first = address >> 24;
     return first != 0 && first != 127 && first < 224 && address >> 16 != (169u << 8 | 254u);
@@ -128,7 +128,7 @@ static void read_addresses(yyjson_val *endpoints, struct slice *slice)
         struct tt_str text =
             tt_json_str_of(yyjson_arr_get_first(yyjson_obj_get(endpoint, "addresses")));
         if (!yyjson_is_false(tt_json_get(endpoint, "conditions.ready")) &&
-            tt_ipv4_parse(text, &address) && may_lead_to(address) &&
+            tt_ipv4_parse(text, &address) && is_valid_endpoint(address) &&
             slice->address_count < ADDRESSES_MAX) {
             struct tt_str host = tt_json_get_str(endpoint, "hostname");
             slice->hosts[slice->address_count] = host.len > 0 ? tt_str_xdup(host) : NULL;
@@ -144,7 +144,7 @@ static void service_free(void *value)
     struct service *service = value;
     tt_free(service->key);
     tt_free(service->ports.all);
-    tt_free(service->other_name);
+    tt_free(service->external_name);
     tt_free(service);
 }
 
@@ -161,7 +161,7 @@ static void slice_free(void *value)
     tt_free(slice);
 }
 
-static struct service *entry(struct services *services, struct tt_str key)
+static struct service *ensure_service(struct services *services, struct tt_str key)
 {
     struct service *service = tt_map_get(services->all, key);
     if (service == NULL) {
@@ -176,17 +176,17 @@ static struct service *entry(struct services *services, struct tt_str key)
     return service;
 }
 
-static void note(struct services *services, struct service *service)
+static void mark_changed(struct services *services, struct service *service)
 {
     service->is_changed = true;
-    services->is_behind = true;
+    services->is_dirty = true;
 }
 
 void services_set(struct services *services, struct tt_str ns, struct tt_str name,
                   yyjson_val *object)
 {
     char text[KEY_SIZE];
-    struct service *service = entry(services, key_of(ns, name, text));
+    struct service *service = ensure_service(services, key_of(ns, name, text));
     if (service == NULL) {
         return;
     }
@@ -197,12 +197,12 @@ void services_set(struct services *services, struct tt_str ns, struct tt_str nam
     struct tt_str other = tt_str_eq_c(tt_json_get_str(spec, "type"), "ExternalName")
                               ? tt_json_get_str(spec, "externalName")
                               : TT_STR("");
-    tt_free(service->other_name);
-    service->other_name = other.len > 0 ? tt_str_xdup(other) : NULL;
-    service->is_there = object != NULL;
+    tt_free(service->external_name);
+    service->external_name = other.len > 0 ? tt_str_xdup(other) : NULL;
+    service->exists = object != NULL;
     service->is_sticky = tt_str_eq_c(tt_json_get_str(spec, "sessionAffinity"), "ClientIP");
     read_ports(yyjson_obj_get(spec, "ports"), &service->ports);
-    note(services, service);
+    mark_changed(services, service);
 }
 
 void services_set_slice(struct services *services, struct tt_str ns, struct tt_str name,
@@ -212,7 +212,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
     struct tt_str key = key_of(ns, name, text);
     struct slice *old = tt_map_get(services->slices, key);
     if (old != NULL) {
-        note(services, old->service);
+        mark_changed(services, old->service);
         (void)tt_map_remove(services->slices, key); /* always present */
     }
     yyjson_val *labels = tt_json_get(object, "metadata.labels");
@@ -221,8 +221,8 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
         return;
     }
     struct slice *slice = TT_NEW(struct slice);
-    char of[KEY_SIZE];
-    slice->service = entry(services, key_of(ns, owner, of));
+    char owner_key[KEY_SIZE];
+    slice->service = ensure_service(services, key_of(ns, owner, owner_key));
     tt_list_init(&slice->link);
     if (slice->service == NULL || tt_map_set(services->slices, key, slice, NULL) != TT_OK) {
         slice_free(slice);
@@ -231,7 +231,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
     tt_list_push_back(&slice->service->slices, &slice->link);
     read_ports(yyjson_obj_get(object, "ports"), &slice->ports);
     read_addresses(yyjson_obj_get(object, "endpoints"), slice);
-    note(services, slice->service);
+    mark_changed(services, slice->service);
 }
 
 /* ---- DNS lookups ---- */
@@ -241,10 +241,10 @@ bool services_find(const struct services *services, struct tt_str ns, struct tt_
 {
     char text[KEY_SIZE];
     const struct service *service = tt_map_get(services->all, key_of(ns, name, text));
-    if (service == NULL || !service->is_there) {
+    if (service == NULL || !service->exists) {
         return false;
     }
-    *ret_name = (struct services_name){service->address, service->other_name};
+    *ret_name = (struct services_name){service->address, service->external_name};
     return true;
 }
 
@@ -269,16 +269,16 @@ size_t services_endpoints(const struct services *services, struct tt_str ns, str
     return count;
 }
 
-static bool is_port(const struct port *port, const struct services_port *asked)
+static bool is_port(const struct port *port, const struct services_port *query)
 {
-    return tt_str_eq_nocase(asked->name, tt_str_c(port->name)) &&
-           tt_str_eq_nocase(asked->protocol, tt_str_c(port->protocol));
+    return tt_str_eq_nocase(query->name, tt_str_c(port->name)) &&
+           tt_str_eq_nocase(query->protocol, tt_str_c(port->protocol));
 }
 
-static const struct port *find_port(const struct ports *ports, const struct services_port *asked)
+static const struct port *find_port(const struct ports *ports, const struct services_port *query)
 {
     for (size_t i = 0; i < ports->count; i++) {
-        if (is_port(&ports->all[i], asked)) {
+        if (is_port(&ports->all[i], query)) {
             return &ports->all[i];
         }
     }
@@ -303,10 +303,10 @@ size_t services_targets(const struct services *services, struct tt_str ns, struc
     const struct tt_list *head = &service->slices;
     for (const struct tt_list *node = head->next; node != head; node = node->next) {
         const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
-        const struct port *there = find_port(&slice->ports, port);
-        for (size_t i = 0; there != NULL && i < slice->address_count && count < count_max; i++) {
+        const struct port *target = find_port(&slice->ports, port);
+        for (size_t i = 0; target != NULL && i < slice->address_count && count < count_max; i++) {
             out[count++] =
-                (struct services_target){slice->addresses[i], there->number, slice->hosts[i]};
+                (struct services_target){slice->addresses[i], target->number, slice->hosts[i]};
         }
     }
     return count;
@@ -319,22 +319,22 @@ const char *services_owner(const struct services *services, uint32_t address)
     void *value;
     while (tt_map_next(services->all, &at, &key, &value)) {
         const struct service *service = value;
-        if (service->is_there && service->address == address && address != 0) {
+        if (service->exists && service->address == address && address != 0) {
             return service->key;
         }
     }
     return NULL;
 }
 
-bool services_lead_to(const struct services *services, uint32_t address)
+bool services_route_to(const struct services *services, uint32_t address)
 {
     size_t cursor = 0;
     struct tt_str key;
     void *value;
     while (tt_map_next(services->slices, &cursor, &key, &value)) {
         const struct slice *slice = value;
-        bool counts = slice->service->is_there && slice->service->address != 0;
-        for (size_t i = 0; counts && i < slice->address_count; i++) {
+        bool has_cluster_ip = slice->service->exists && slice->service->address != 0;
+        for (size_t i = 0; has_cluster_ip && i < slice->address_count; i++) {
             if (slice->addresses[i] == address) {
                 return true;
             }
@@ -409,26 +409,26 @@ size_t services_variables(const struct services *services, struct tt_str ns, str
 {
     size_t cursor = 0;
     size_t found = 0;
-    size_t told = 0;
+    size_t written = 0;
     struct tt_str key;
     void *value;
     const struct service **all = tt_xcalloc(tt_map_count(services->all) + 1, sizeof *all);
     while (tt_map_next(services->all, &cursor, &key, &value)) {
         const struct service *service = value;
-        bool is_near = ns.len > 0 && tt_str_starts(key, ns) && key.ptr[ns.len] == '/';
-        if (service->is_there && service->address != 0 && service->ports.count > 0 &&
-            (is_near || tt_str_eq_c(key, API_KEY))) {
+        bool is_in_namespace = ns.len > 0 && tt_str_starts(key, ns) && key.ptr[ns.len] == '/';
+        if (service->exists && service->address != 0 && service->ports.count > 0 &&
+            (is_in_namespace || tt_str_eq_c(key, API_KEY))) {
             all[found++] = service;
         }
     }
     qsort(all, found, sizeof *all, by_key);
-    size_t room = SERVICES_VARIABLES_MAX;
-    while (told < found && variable_count(all[told]) <= room) {
-        room -= variable_count(all[told]);
-        variables_of(all[told++], out);
+    size_t remaining = SERVICES_VARIABLES_MAX;
+    while (written < found && variable_count(all[written]) <= remaining) {
+        remaining -= variable_count(all[written]);
+        variables_of(all[written++], out);
     }
     tt_free(all);
-    return found - told;
+    return found - written;
 }
 
 /* ---- rules ---- */
@@ -442,14 +442,14 @@ static size_t write_endpoints(const struct service *service, const struct port *
     for (const struct tt_list *node = head->next; node != head; node = node->next) {
         const struct slice *slice = TT_CONTAINER_OF(node, const struct slice, link);
         for (size_t i = 0; i < slice->ports.count; i++) {
-            const struct port *there = &slice->ports.all[i];
-            bool is_it = strcmp(there->name, port->name) == 0 &&
-                         strcmp(there->protocol, port->protocol) == 0;
-            for (size_t j = 0; is_it && j < slice->address_count && written < ADDRESSES_MAX; j++) {
+            const struct port *target = &slice->ports.all[i];
+            bool matches = strcmp(target->name, port->name) == 0 &&
+                         strcmp(target->protocol, port->protocol) == 0;
+            for (size_t j = 0; matches && j < slice->address_count && written < ADDRESSES_MAX; j++) {
                 char address[TT_IPV4_TEXT_SIZE];
                 tt_ipv4_format(slice->addresses[j], address);
                 tt_buf_printf(out, "%s%zu : %s . %u", written > 0 ? ", " : "", written, address,
-                              there->number);
+                              target->number);
                 written++;
             }
         }
@@ -521,9 +521,9 @@ static int put_rules(const struct service *service, struct ruleset *rules, const
                        tt_buf_view(&remove), err);
 }
 
-bool services_are_behind(const struct services *services)
+bool services_are_dirty(const struct services *services)
 {
-    return services->is_behind;
+    return services->is_dirty;
 }
 
 int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
@@ -540,11 +540,11 @@ int services_apply(struct services *services, struct ruleset *rules, const char 
         }
         r = put_rules(service, rules, table, err);
         service->is_changed = r != TT_OK;
-        if (r == TT_OK && !service->is_there && tt_list_empty(&service->slices)) {
+        if (r == TT_OK && !service->exists && tt_list_empty(&service->slices)) {
             (void)tt_map_remove(services->all, key); /* safe during iteration */
         }
     }
-    services->is_behind = r != TT_OK;
+    services->is_dirty = r != TT_OK;
     return r;
 }
 

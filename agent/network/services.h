@@ -24,7 +24,7 @@ void services_set_slice(struct services *services, struct tt_str ns, struct tt_s
 /* The result of looking up a Service by name. */
 struct services_name {
     uint32_t address;       /* cluster IP; 0 = headless */
-    const char *other_name; /* externalName or NULL; valid until the next update */
+    const char *external_name; /* externalName or NULL; valid until the next update */
 };
 bool services_find(const struct services *services, struct tt_str ns, struct tt_str name,
                    struct services_name *ret_name); /* false if not found */
@@ -52,11 +52,11 @@ enum { SERVICES_VARIABLES_MAX = 2048 };
  * by name. Returns the number of Services omitted because of the limit. */
 size_t services_variables(const struct services *services, struct tt_str ns, struct tt_buf *out);
 /* Reports whether a Service with a cluster IP routes to the endpoint `address`. */
-bool services_lead_to(const struct services *services, uint32_t address);
+bool services_route_to(const struct services *services, uint32_t address);
 /* Returns the borrowed "namespace/name" of the Service with this cluster IP, or NULL. */
 const char *services_owner(const struct services *services, uint32_t address);
 /* Reports whether there are changes for services_apply to apply. */
-bool services_are_behind(const struct services *services);
+bool services_are_dirty(const struct services *services);
 /* Writes changed Services to `rules`, or all of them if `is_new` is set. The caller commits. */
 int services_apply(struct services *services, struct ruleset *rules, const char *table, bool is_new,
                    struct tt_err *err) TT_MUST_USE;

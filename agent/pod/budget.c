@@ -4,7 +4,7 @@
 
 enum {
     SMALL_MAX = 64, /* objects up to this size are scanned */
-    LOOKS_MIN = 3,
+    LOOKUPS_MIN = 3,
     INDEX_WORK = 8, /* cost of indexing one member */
 };
 
@@ -31,7 +31,7 @@ int budget_spend(struct budget *budget, uint64_t work, struct tt_err *err)
     return TT_OK;
 }
 
-static int make_index(struct budget *budget, yyjson_val *object, struct tt_err *err)
+static int build_index(struct budget *budget, yyjson_val *object, struct tt_err *err)
 {
     size_t index;
     size_t count = yyjson_obj_size(object);
@@ -59,10 +59,10 @@ int budget_member(struct budget *budget, yyjson_val *object, struct tt_str name,
     if (size > SMALL_MAX && object != budget->object) {
         budget_fini(budget);
         budget->object = object;
-        budget->looks = 0;
+        budget->lookups = 0;
     }
-    if (size > SMALL_MAX && budget->keys == NULL && ++budget->looks >= LOOKS_MIN) {
-        r = make_index(budget, object, err);
+    if (size > SMALL_MAX && budget->keys == NULL && ++budget->lookups >= LOOKUPS_MIN) {
+        r = build_index(budget, object, err);
     }
     bool has_index = size > SMALL_MAX && budget->keys != NULL;
     if (r == TT_OK) {

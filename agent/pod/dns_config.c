@@ -4,13 +4,13 @@
 
 enum { FILE_SIZE_MAX = 16 << 10, WORDS_MAX = 64 /* per list, from the node's file */ };
 
-struct texts {
+struct string_list {
     char **items;  /* in the arena */
     size_t *count; /* items in use */
     size_t max;    /* capacity of items */
 };
 
-static void add(struct tt_arena *arena, struct texts list, struct tt_str text)
+static void add(struct tt_arena *arena, struct string_list list, struct tt_str text)
 {
     char *copy =
         *list.count < list.max && text.len > 0 ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
@@ -19,17 +19,17 @@ static void add(struct tt_arena *arena, struct texts list, struct tt_str text)
     }
 }
 
-static struct texts texts_new(struct tt_arena *arena, size_t more, char ***ret_items,
+static struct string_list string_list_new(struct tt_arena *arena, size_t more, char ***ret_items,
                               size_t *ret_count)
 {
     size_t max = WORDS_MAX + more;
     *ret_items = tt_arena_alloc(arena, max * sizeof **ret_items);
-    return (struct texts){*ret_items, ret_count, *ret_items != NULL ? max : 0};
+    return (struct string_list){*ret_items, ret_count, *ret_items != NULL ? max : 0};
 }
 
 /* Parses a resolv.conf line: "nameserver A", "search A B" or "options A B". */
-static void add_line(struct tt_arena *arena, struct tt_str line, struct texts servers,
-                     struct texts searches, struct texts options)
+static void add_line(struct tt_arena *arena, struct tt_str line, struct string_list servers,
+                     struct string_list searches, struct string_list options)
 {
     struct tt_str rest = tt_str_trim(line);
     struct tt_str word;
@@ -49,23 +49,23 @@ static void add_line(struct tt_arena *arena, struct tt_str line, struct texts se
     }
 }
 
-static void add_texts(struct tt_arena *arena, yyjson_val *said, struct texts list)
+static void add_strings(struct tt_arena *arena, yyjson_val *spec, struct string_list list)
 {
     size_t index;
     size_t count;
     yyjson_val *item;
-    yyjson_arr_foreach(said, index, count, item)
+    yyjson_arr_foreach(spec, index, count, item)
     {
         add(arena, list, tt_json_str_of(item));
     }
 }
 
-static void add_options(struct tt_arena *arena, yyjson_val *said, struct texts list)
+static void add_options(struct tt_arena *arena, yyjson_val *spec, struct string_list list)
 {
     size_t index;
     size_t count;
     yyjson_val *item;
-    yyjson_arr_foreach(said, index, count, item)
+    yyjson_arr_foreach(spec, index, count, item)
     {
         struct tt_str name = tt_json_get_str(item, "name");
         struct tt_str value = tt_json_get_str(item, "value");
@@ -84,8 +84,8 @@ static bool is_cluster_first(const struct pod *pod)
            (!pod->host_network && (policy.len == 0 || tt_str_eq_c(policy, "ClusterFirst")));
 }
 
-static void add_cluster(struct tt_arena *arena, const struct pod *pod, struct texts searches,
-                        struct texts options)
+static void add_cluster(struct tt_arena *arena, const struct pod *pod, struct string_list searches,
+                        struct string_list options)
 {
     const char *own = tt_arena_printf(arena, "%s.svc.cluster.local", pod->namespace);
     add(arena, searches, tt_str_c(own));
@@ -97,41 +97,41 @@ static void add_cluster(struct tt_arena *arena, const struct pod *pod, struct te
 Tutti__Cri__DNSConfig *dns_config(struct tt_arena *arena, const struct pod *pod,
                                   const char *name_server, const char *node_file)
 {
-    yyjson_val *said = yyjson_obj_get(pod->spec, "dnsConfig");
-    bool is_alone = tt_str_eq_c(tt_json_get_str(pod->spec, "dnsPolicy"), "None");
+    yyjson_val *spec = yyjson_obj_get(pod->spec, "dnsConfig");
+    bool is_policy_none = tt_str_eq_c(tt_json_get_str(pod->spec, "dnsPolicy"), "None");
     bool is_first = name_server != NULL && is_cluster_first(pod);
     struct tt_buf text;
     Tutti__Cri__DNSConfig *config = tt_arena_alloc(arena, sizeof *config);
-    if (config == NULL || (yyjson_obj_size(said) == 0 && !is_alone && !is_first)) {
+    if (config == NULL || (yyjson_obj_size(spec) == 0 && !is_policy_none && !is_first)) {
         return NULL;
     }
     tutti__cri__dnsconfig__init(config);
-    yyjson_val *nameservers = yyjson_obj_get(said, "nameservers");
-    yyjson_val *domains = yyjson_obj_get(said, "searches");
-    yyjson_val *more = yyjson_obj_get(said, "options");
-    struct texts servers =
-        texts_new(arena, yyjson_arr_size(nameservers), &config->servers, &config->n_servers);
-    struct texts searches =
-        texts_new(arena, yyjson_arr_size(domains), &config->searches, &config->n_searches);
-    struct texts options =
-        texts_new(arena, yyjson_arr_size(more), &config->options, &config->n_options);
+    yyjson_val *nameservers = yyjson_obj_get(spec, "nameservers");
+    yyjson_val *domains = yyjson_obj_get(spec, "searches");
+    yyjson_val *more = yyjson_obj_get(spec, "options");
+    struct string_list servers =
+        string_list_new(arena, yyjson_arr_size(nameservers), &config->servers, &config->n_servers);
+    struct string_list searches =
+        string_list_new(arena, yyjson_arr_size(domains), &config->searches, &config->n_searches);
+    struct string_list options =
+        string_list_new(arena, yyjson_arr_size(more), &config->options, &config->n_options);
     if (is_first) {
         add(arena, servers, tt_str_c(name_server));
         add_cluster(arena, pod, searches, options);
     }
-    if (!is_alone && tt_file_read(node_file, FILE_SIZE_MAX, &text, NULL) == TT_OK) {
+    if (!is_policy_none && tt_file_read(node_file, FILE_SIZE_MAX, &text, NULL) == TT_OK) {
         size_t ignored = 0; /* the cluster's server forwards to the node's */
-        struct texts nowhere = {NULL, &ignored, 0};
+        struct string_list discard = {NULL, &ignored, 0};
         struct tt_str rest = tt_buf_view(&text);
         struct tt_str line;
         while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
-            add_line(arena, line, is_first ? nowhere : servers, searches,
-                     is_first ? nowhere : options);
+            add_line(arena, line, is_first ? discard : servers, searches,
+                     is_first ? discard : options);
         }
         tt_buf_fini(&text);
     }
-    add_texts(arena, nameservers, servers);
-    add_texts(arena, domains, searches);
+    add_strings(arena, nameservers, servers);
+    add_strings(arena, domains, searches);
     add_options(arena, more, options);
     return config;
 }

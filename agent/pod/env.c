@@ -17,13 +17,13 @@ struct resolver {
     size_t count;                          /* entries in env */
 };
 
-static int full(struct tt_err *err)
+static int too_large(struct tt_err *err)
 {
     return TT_FAIL(err, TT_ETOOLARGE, "the environment is too large (at most %d variables)",
                    EXPAND_VARIABLES_MAX);
 }
 
-static const char *keep(struct tt_arena *arena, struct tt_str text)
+static const char *copy_string(struct tt_arena *arena, struct tt_str text)
 {
     return tt_arena_strndup(arena, text.ptr ? text.ptr : "", text.len);
 }
@@ -76,8 +76,8 @@ int env_field(const struct env_context *context, struct tt_str path, struct tt_a
     if (r != TT_OK) {
         return r;
     }
-    *ret_value = keep(arena, value);
-    return *ret_value != NULL ? TT_OK : full(err);
+    *ret_value = copy_string(arena, value);
+    return *ret_value != NULL ? TT_OK : too_large(err);
 }
 
 /* ---- sources ---- */
@@ -85,7 +85,7 @@ int env_field(const struct env_context *context, struct tt_str path, struct tt_a
 static int add(struct resolver *resolver, const char *name, const char *value, struct tt_err *err)
 {
     if (name == NULL || value == NULL || resolver->count == EXPAND_VARIABLES_MAX) {
-        return full(err);
+        return too_large(err);
     }
     struct rt_env *variable = &resolver->env[resolver->count++];
     *variable = (struct rt_env){name, value};
@@ -107,7 +107,7 @@ static int object_of(struct resolver *resolver, yyjson_val *reference, bool is_s
 static const char *decode(struct resolver *resolver, struct tt_str value, bool is_secret)
 {
     if (!is_secret) {
-        return keep(resolver->arena, value);
+        return copy_string(resolver->arena, value);
     }
     char *out = tt_arena_alloc(resolver->arena, value.len + 1);
     if (out == NULL) {
@@ -143,7 +143,7 @@ static int add_key(struct resolver *resolver, struct tt_str name, yyjson_val *re
                        is_secret ? "Secret" : "ConfigMap", resolver->context->pod->namespace,
                        TT_STR_ARG(tt_json_get_str(reference, "name")));
     }
-    return add(resolver, keep(resolver->arena, name),
+    return add(resolver, copy_string(resolver->arena, name),
                decode(resolver, tt_json_str_of(value), is_secret), err);
 }
 
@@ -181,7 +181,7 @@ static int add_one(struct resolver *resolver, yyjson_val *item, struct tt_err *e
     if (from == NULL) {
         const char *value;
         int r = expander_value(&resolver->expander, tt_json_get_str(item, "value"), &value, err);
-        return r != TT_OK ? r : add(resolver, keep(resolver->arena, name), value, err);
+        return r != TT_OK ? r : add(resolver, copy_string(resolver->arena, name), value, err);
     }
     yyjson_val *reference = yyjson_obj_get(from, "configMapKeyRef");
     if (reference != NULL) {
@@ -204,7 +204,7 @@ static int add_one(struct resolver *resolver, yyjson_val *item, struct tt_err *e
         r = TT_FAIL(err, TT_EBADREQUEST, "variable %.*s has an unsupported source",
                     TT_STR_ARG(name));
     }
-    return r != TT_OK ? r : add(resolver, keep(resolver->arena, name), value, err);
+    return r != TT_OK ? r : add(resolver, copy_string(resolver->arena, name), value, err);
 }
 
 static int add_list(struct resolver *resolver, yyjson_val *list,
@@ -233,7 +233,7 @@ static int expand_words(struct resolver *resolver, yyjson_val *list, const char 
     const char **words =
         tt_arena_alloc(resolver->arena, (yyjson_arr_size(list) + 1) * sizeof *words);
     if (words == NULL) {
-        return full(err);
+        return too_large(err);
     }
     size_t n = 0;
     yyjson_arr_foreach(list, index, count, item)
@@ -276,7 +276,7 @@ static int add_api(struct resolver *resolver, struct tt_err *err)
     _Static_assert(sizeof service.host >= TT_IPV4_TEXT_SIZE, "an address fits");
     tt_ipv4_format(TT_SERVICE_API, service.host);
     int r =
-        add(resolver, "KUBERNETES_SERVICE_HOST", keep(resolver->arena, tt_str_c(api->host)), err);
+        add(resolver, "KUBERNETES_SERVICE_HOST", copy_string(resolver->arena, tt_str_c(api->host)), err);
     return r != TT_OK ? r
                       : add(resolver, "KUBERNETES_SERVICE_PORT",
                             tt_arena_printf(resolver->arena, "%u", (unsigned)api->port), err);
@@ -290,7 +290,7 @@ static int add_services(struct resolver *resolver, struct tt_err *err)
     while (r == TT_OK && tt_str_cut(&lines, '\n', &line) && line.len > 0) {
         struct tt_str name;
         (void)tt_str_cut(&line, '=', &name); /* the line is not empty */
-        r = add(resolver, keep(resolver->arena, name), keep(resolver->arena, line), err);
+        r = add(resolver, copy_string(resolver->arena, name), copy_string(resolver->arena, line), err);
     }
     return r;
 }
@@ -323,13 +323,13 @@ int env_resolve(const struct env_context *context, struct tt_arena *arena,
 {
     struct budget budget;
     budget_init(&budget);
-    struct env_context counted = *context;
-    counted.budget = context->budget != NULL ? context->budget : &budget;
+    struct env_context budgeted = *context;
+    budgeted.budget = context->budget != NULL ? context->budget : &budget;
     struct resolver resolver = {
-        .context = &counted, .container = &context->pod->containers[config->index], .arena = arena};
+        .context = &budgeted, .container = &context->pod->containers[config->index], .arena = arena};
     resolver.env = tt_arena_alloc(arena, EXPAND_VARIABLES_MAX * sizeof *resolver.env);
     expander_init(&resolver.expander, arena);
-    int r = resolver.env != NULL ? resolve(&resolver, config, err) : full(err);
+    int r = resolver.env != NULL ? resolve(&resolver, config, err) : too_large(err);
     if (r == TT_OK) {
         config->env = resolver.env;
         config->env_count = drop_shadowed(&resolver);

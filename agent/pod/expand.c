@@ -16,7 +16,7 @@ void expander_fini(struct expander *expander)
     tt_map_free(expander->newest);
 }
 
-static int take(struct expander *expander, size_t size, struct tt_err *err)
+static int charge(struct expander *expander, size_t size, struct tt_err *err)
 {
     if (size > expander->left) {
         return TT_FAIL(err, TT_ETOOLARGE,
@@ -36,7 +36,7 @@ int expander_add(struct expander *expander, const struct rt_env *variable, struc
                        "variable %.*s exceeds the exec limit of %d KiB",
                        TT_STR_ARG(tt_str_head(name, 64)), EXPAND_TEXT_MAX >> 10);
     }
-    int r = take(expander, size, err);
+    int r = charge(expander, size, err);
     if (r == TT_OK &&
         tt_map_set(expander->newest, name, (void *)(uintptr_t)variable, err) != TT_OK) {
         r = TT_FAIL(err, TT_ETOOLARGE, "a container may have at most %d variables",
@@ -52,7 +52,7 @@ bool expander_is_newest(const struct expander *expander, const struct rt_env *va
 
 /* Expands the text after a '$' and returns the number of bytes consumed. *may_close is cleared once
  * no ")" remains. */
-static size_t expand_one(const struct expander *expander, struct tt_str text, bool *is_open,
+static size_t expand_one(const struct expander *expander, struct tt_str text, bool *may_close,
                          struct tt_buf *out)
 {
     if (text.len > 0 && text.ptr[0] == '$') {
@@ -60,9 +60,9 @@ static size_t expand_one(const struct expander *expander, struct tt_str text, bo
         return 1;
     }
     ptrdiff_t end = -1;
-    if (*is_open && text.len > 0 && text.ptr[0] == '(') {
+    if (*may_close && text.len > 0 && text.ptr[0] == '(') {
         end = tt_str_find(text, ')');
-        *is_open = end >= 0;
+        *may_close = end >= 0;
     }
     if (end < 0) {
         tt_buf_char(out, '$');
@@ -83,7 +83,7 @@ int expander_value(const struct expander *expander, struct tt_str text, const ch
                    struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf out;
-    bool is_open = true;
+    bool may_close = true;
     tt_buf_init(&out, EXPAND_TEXT_MAX - 1);
     while (text.len > 0 && tt_buf_ok(&out)) {
         ptrdiff_t dollar = tt_str_find(text, '$');
@@ -92,7 +92,7 @@ int expander_value(const struct expander *expander, struct tt_str text, const ch
         text = tt_str_skip(text, plain);
         if (dollar >= 0) {
             text = tt_str_skip(text, 1);
-            text = tt_str_skip(text, expand_one(expander, text, &is_open, &out));
+            text = tt_str_skip(text, expand_one(expander, text, &may_close, &out));
         }
     }
     const char *copy =
@@ -110,5 +110,5 @@ int expander_word(struct expander *expander, struct tt_str text, const char **re
                   struct tt_err *err)
 {
     int r = expander_value(expander, text, ret_text, err);
-    return r == TT_OK ? take(expander, strlen(*ret_text) + 1, err) : r;
+    return r == TT_OK ? charge(expander, strlen(*ret_text) + 1, err) : r;
 }

@@ -42,10 +42,10 @@ static bool is_allowed(const char *patterns, struct tt_str name)
 static int check_sysctl(const struct guards *guards, const struct pod *pod, struct tt_str name,
                         struct tt_err *err)
 {
-    static const char *const of_ipc[] = {"kernel.sem", "kernel.shm", "kernel.msg", "fs.mqueue."};
-    static const char *const of_net[] = {"net."};
-    bool is_ipc = begins_with_any(name, of_ipc, sizeof of_ipc / sizeof of_ipc[0]);
-    bool is_net = begins_with_any(name, of_net, 1);
+    static const char *const ipc_prefixes[] = {"kernel.sem", "kernel.shm", "kernel.msg", "fs.mqueue."};
+    static const char *const net_prefixes[] = {"net."};
+    bool is_ipc = begins_with_any(name, ipc_prefixes, sizeof ipc_prefixes / sizeof ipc_prefixes[0]);
+    bool is_net = begins_with_any(name, net_prefixes, 1);
     const char *why = NULL;
     if (tt_str_find(name, '/') >= 0) {
         why = "use dots instead of slashes";
@@ -122,7 +122,7 @@ static int check_user(const struct pod *pod, const struct pod_container *contain
 /* ---- profiles ---- */
 
 /* Reports whether `path` is relative and has no empty, "." or ".." components. */
-static bool is_below(struct tt_str path)
+static bool is_local_path(struct tt_str path)
 {
     struct tt_str rest = path;
     struct tt_str part;
@@ -148,7 +148,7 @@ static int find_seccomp(const struct guards *guards, const struct pod_container 
         return TT_OK;
     }
     int size = snprintf(path, sizeof path, "%s/seccomp/%.*s", guards->root, TT_STR_ARG(name));
-    if (!is_below(name) || size >= (int)sizeof path) {
+    if (!is_local_path(name) || size >= (int)sizeof path) {
         return TT_FAIL(err, TT_EBADREQUEST, "seccompProfile: \"%.*s\" is not a path under %s/seccomp",
                        TT_STR_ARG(tt_str_head(name, 64)), guards->root);
     }
@@ -161,7 +161,7 @@ static int find_seccomp(const struct guards *guards, const struct pod_container 
 }
 
 /* Reports whether the kernel module parameter at `path` exists and is enabled. */
-static bool is_on(const char *path)
+static bool is_module_enabled(const char *path)
 {
     struct tt_buf text;
     if (tt_file_read(path, 16, &text, NULL) != TT_OK) {
@@ -183,16 +183,16 @@ static int check_modules(const struct pod *pod, const struct pod_container *cont
     /* A level alone only separates containers on nodes that already enforce SELinux, so it is
      * accepted everywhere; the author has received a warning. */
     bool is_level = yyjson_obj_size(label) == 1 && yyjson_obj_get(label, "level") != NULL;
-    bool wants_selinux = yyjson_obj_size(label) > 0 && !is_level;
+    bool needs_selinux = yyjson_obj_size(label) > 0 && !is_level;
     if (yyjson_is_true(pod_security(pod, container, "privileged"))) {
         return TT_OK; /* privileged containers are unconfined */
     }
-    if (apparmor.len > 0 && !tt_str_eq_c(apparmor, "Unconfined") && !is_on(APPARMOR_SWITCH)) {
+    if (apparmor.len > 0 && !tt_str_eq_c(apparmor, "Unconfined") && !is_module_enabled(APPARMOR_SWITCH)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "appArmorProfile: AppArmor is not enabled on this node");
     }
     /* spc_t is SELinux's unconfined container type. */
-    if (wants_selinux && !tt_str_eq_c(type, "spc_t") && !tt_path_exists(SELINUX_SWITCH)) {
+    if (needs_selinux && !tt_str_eq_c(type, "spc_t") && !tt_path_exists(SELINUX_SWITCH)) {
         return TT_FAIL(err, TT_EBADREQUEST, "seLinuxOptions: SELinux is not enabled on this node");
     }
     return TT_OK;

@@ -49,7 +49,7 @@ static uint64_t grace_left_s(const struct plan_input *input)
 {
     const struct pod *pod = input->pod;
     if (pod == NULL) {
-        return input->seen.sandbox_count > 0 ? input->seen.sandboxes[0].grace_s : 0;
+        return input->observed.sandbox_count > 0 ? input->observed.sandboxes[0].grace_s : 0;
     }
     if (!pod->is_deleting) {
         return pod->grace_s;
@@ -66,9 +66,9 @@ static bool is_needed(const struct plan_input *input, size_t index)
     if (index == SIZE_MAX || !input->pod->containers[index].is_sidecar) {
         return false;
     }
-    for (size_t i = 0; i < input->seen.container_count; i++) {
-        size_t other = index_of(input, &input->seen.containers[i]);
-        if (other != SIZE_MAX && other > index && is_alive(&input->seen.containers[i])) {
+    for (size_t i = 0; i < input->observed.container_count; i++) {
+        size_t other = index_of(input, &input->observed.containers[i]);
+        if (other != SIZE_MAX && other > index && is_alive(&input->observed.containers[i])) {
             return true;
         }
     }
@@ -80,8 +80,8 @@ static bool stop_all(const struct plan_input *input, struct plan *plan)
 {
     bool any = false;
     uint64_t grace_s = grace_left_s(input);
-    for (size_t i = 0; i < input->seen.container_count; i++) {
-        const struct rt_container *container = &input->seen.containers[i];
+    for (size_t i = 0; i < input->observed.container_count; i++) {
+        const struct rt_container *container = &input->observed.containers[i];
         size_t index = index_of(input, container);
         if (!is_alive(container)) {
             continue;
@@ -111,21 +111,21 @@ static void plan_removal(const struct plan_input *input, struct plan *plan)
     if (stop_all(input, plan) || any_busy(input)) {
         return; /* a starting container is stopped once observed */
     }
-    for (size_t i = 0; i < input->seen.sandbox_count; i++) {
+    for (size_t i = 0; i < input->observed.sandbox_count; i++) {
         add(plan, (struct plan_action){.verb = PLAN_REMOVE_SANDBOX,
-                                       .id = input->seen.sandboxes[i].id,
+                                       .id = input->observed.sandboxes[i].id,
                                        .index = SIZE_MAX});
     }
-    if (input->seen.sandbox_count > 0) {
+    if (input->observed.sandbox_count > 0) {
         return;
     }
-    for (size_t i = 0; i < input->seen.container_count; i++) {
+    for (size_t i = 0; i < input->observed.container_count; i++) {
         add(plan, (struct plan_action){.verb = PLAN_REMOVE_CONTAINER,
-                                       .id = input->seen.containers[i].id,
+                                       .id = input->observed.containers[i].id,
                                        .index = SIZE_MAX,
-                                       .attempt = input->seen.containers[i].attempt});
+                                       .attempt = input->observed.containers[i].attempt});
     }
-    if (input->seen.container_count > 0) {
+    if (input->observed.container_count > 0) {
         return;
     }
     if (input->has_files) {
@@ -164,12 +164,12 @@ bool plan_restarts(const struct pod *pod, const struct pod_container *container,
            (pod->restart == POD_RESTART_ON_FAILURE && ended->exit_code != 0);
 }
 
-enum plan_end plan_end_of(const struct pod *pod, const struct rt_pod *seen)
+enum plan_outcome plan_outcome_of(const struct pod *pod, const struct rt_pod *observed)
 {
     bool failed = false;
     for (size_t i = 0; i < pod->main_end; i++) {
         const struct pod_container *container = &pod->containers[i];
-        const struct rt_container *newest = rt_pod_container(seen, tt_str_c(container->name), 0);
+        const struct rt_container *newest = rt_pod_container(observed, tt_str_c(container->name), 0);
         bool ended = newest != NULL && newest->state == RT_EXITED;
         if (container->is_init) {
             if (ended && newest->exit_code != 0 && !plan_restarts(pod, container, newest)) {
@@ -178,7 +178,7 @@ enum plan_end plan_end_of(const struct pod *pod, const struct rt_pod *seen)
             continue;
         }
         if (!ended || plan_restarts(pod, container, newest)) {
-            return PLAN_GOES_ON;
+            return PLAN_ACTIVE;
         }
         failed = failed || newest->exit_code != 0;
     }
@@ -230,7 +230,7 @@ static void plan_container(const struct step *step)
     const struct plan_input *input = step->input;
     const struct pod_container *container = &input->pod->containers[step->index];
     const struct rt_container *newest =
-        rt_pod_container(&input->seen, tt_str_c(container->name), 0);
+        rt_pod_container(&input->observed, tt_str_c(container->name), 0);
     if (input->records[step->index].busy) {
         return;
     }
@@ -268,11 +268,11 @@ static void plan_container(const struct step *step)
 
 /* ---- pod ---- */
 
-static void drop_old(const struct plan_input *input, struct plan *plan)
+static void remove_old_instances(const struct plan_input *input, struct plan *plan)
 {
     for (size_t i = 0; i < input->pod->container_count; i++) {
         const struct rt_container *old = rt_pod_container(
-            &input->seen, tt_str_c(input->pod->containers[i].name), KEEP_INSTANCES);
+            &input->observed, tt_str_c(input->pod->containers[i].name), KEEP_INSTANCES);
         if (old != NULL && !input->records[i].busy) {
             add(plan, (struct plan_action){.verb = PLAN_REMOVE_CONTAINER,
                                            .id = old->id,
@@ -280,9 +280,9 @@ static void drop_old(const struct plan_input *input, struct plan *plan)
                                            .attempt = old->attempt});
         }
     }
-    if (input->seen.sandbox_count > KEEP_SANDBOXES) {
+    if (input->observed.sandbox_count > KEEP_SANDBOXES) {
         add(plan, (struct plan_action){.verb = PLAN_REMOVE_SANDBOX,
-                                       .id = input->seen.sandboxes[KEEP_SANDBOXES].id,
+                                       .id = input->observed.sandboxes[KEEP_SANDBOXES].id,
                                        .index = SIZE_MAX});
     }
 }
@@ -292,10 +292,10 @@ static void drop_old(const struct plan_input *input, struct plan *plan)
 static bool is_initialised(const struct step *step)
 {
     const struct plan_input *input = step->input;
-    for (size_t i = 0; i < input->seen.container_count; i++) {
-        size_t index = index_of(input, &input->seen.containers[i]);
+    for (size_t i = 0; i < input->observed.container_count; i++) {
+        size_t index = index_of(input, &input->observed.containers[i]);
         if (index != SIZE_MAX && !input->pod->containers[index].is_init &&
-            strcmp(input->seen.containers[i].sandbox_id, step->sandbox->id) == 0) {
+            strcmp(input->observed.containers[i].sandbox_id, step->sandbox->id) == 0) {
             return true;
         }
     }
@@ -308,7 +308,7 @@ static bool has_passed(const struct step *step)
     const struct plan_input *input = step->input;
     const struct pod_container *container = &input->pod->containers[step->index];
     const struct rt_container *newest =
-        rt_pod_container(&input->seen, tt_str_c(container->name), 0);
+        rt_pod_container(&input->observed, tt_str_c(container->name), 0);
     if (newest == NULL || strcmp(newest->sandbox_id, step->sandbox->id) != 0) {
         return false;
     }
@@ -320,14 +320,14 @@ static bool has_passed(const struct step *step)
 static void plan_running(struct step *step)
 {
     const struct pod *pod = step->input->pod;
-    bool is_over = is_initialised(step);
+    bool is_init_done = is_initialised(step);
     for (step->index = 0; step->index < pod->container_count; step->index++) {
         const struct pod_container *container = &pod->containers[step->index];
-        bool may_go_on = !container->is_init || is_over || has_passed(step);
-        if (!may_go_on || !container->is_init || container->is_sidecar) {
+        bool may_proceed = !container->is_init || is_init_done || has_passed(step);
+        if (!may_proceed || !container->is_init || container->is_sidecar) {
             plan_container(step);
         }
-        if (!may_go_on) {
+        if (!may_proceed) {
             return; /* later containers wait for this one */
         }
     }
@@ -336,8 +336,8 @@ static void plan_running(struct step *step)
 static void plan_sandbox(const struct plan_input *input, struct plan *plan)
 {
     uint32_t attempt = 0;
-    if (input->seen.sandbox_count > 0) {
-        attempt = input->seen.sandboxes[0].attempt + 1;
+    if (input->observed.sandbox_count > 0) {
+        attempt = input->observed.sandboxes[0].attempt + 1;
         if (stop_all(input, plan)) {
             return; /* their sandbox is no longer ready */
         }
@@ -354,10 +354,10 @@ static void plan_finished(const struct plan_input *input, struct plan *plan)
     if (stop_all(input, plan)) {
         return;
     }
-    for (size_t i = 0; i < input->seen.sandbox_count; i++) {
-        if (input->seen.sandboxes[i].ready) {
+    for (size_t i = 0; i < input->observed.sandbox_count; i++) {
+        if (input->observed.sandboxes[i].ready) {
             add(plan, (struct plan_action){.verb = PLAN_STOP_SANDBOX,
-                                           .id = input->seen.sandboxes[i].id,
+                                           .id = input->observed.sandboxes[i].id,
                                            .index = SIZE_MAX});
         }
     }
@@ -374,16 +374,16 @@ void plan_pod(const struct plan_input *input, struct plan *ret_plan)
         plan_removal(input, ret_plan);
         return;
     }
-    if (input->refused || input->pod->is_finished ||
-        plan_end_of(input->pod, &input->seen) != PLAN_GOES_ON) {
+    if (input->rejected || input->pod->is_finished ||
+        plan_outcome_of(input->pod, &input->observed) != PLAN_ACTIVE) {
         plan_finished(input, ret_plan);
         return;
     }
     struct step step = {.input = input, .plan = ret_plan};
-    if (input->seen.sandbox_count > 0 && input->seen.sandboxes[0].ready) {
-        step.sandbox = &input->seen.sandboxes[0];
+    if (input->observed.sandbox_count > 0 && input->observed.sandboxes[0].ready) {
+        step.sandbox = &input->observed.sandboxes[0];
         plan_running(&step);
-        drop_old(input, ret_plan);
+        remove_old_instances(input, ret_plan);
     } else {
         plan_sandbox(input, ret_plan);
     }

@@ -52,11 +52,11 @@ struct plan_record {
 };
 struct plan_input {
     const struct pod *pod;             /* NULL = orphaned */
-    struct rt_pod seen;                /* the runtime's state */
+    struct rt_pod observed;                /* the runtime's state */
     const struct plan_record *records; /* one per container of the pod */
     bool sandbox_busy;                 /* a pod-level step is running; start nothing */
     uint64_t sandbox_retry_ms;         /* like retry_ms, for the sandbox */
-    bool refused;                      /* the node rejected the pod, so it has failed */
+    bool rejected;                      /* the node rejected the pod, so it has failed */
     bool has_files;                    /* the pod may have directories to remove */
     uint64_t now_ms;                   /* wall time */
 };
@@ -74,7 +74,7 @@ bool plan_restarts(const struct pod *pod, const struct pod_container *container,
 uint64_t plan_restart_delay_ms(const struct rt_container *ended);
 /* The outcome of a pod, which determines its phase: active until its containers have terminated
  * permanently. */
-enum plan_end { PLAN_GOES_ON, PLAN_SUCCEEDED, PLAN_FAILED };
-enum plan_end plan_end_of(const struct pod *pod, const struct rt_pod *seen);
+enum plan_outcome { PLAN_ACTIVE, PLAN_SUCCEEDED, PLAN_FAILED };
+enum plan_outcome plan_outcome_of(const struct pod *pod, const struct rt_pod *observed);
 
 #endif

@@ -52,7 +52,7 @@ static void read_spec(struct pod *pod)
     pod->is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
 }
 
-static void read_containers(struct pod *pod, const char *list, const struct pod_container *like)
+static void read_containers(struct pod *pod, const char *list, const struct pod_container *prototype)
 {
     size_t index;
     size_t count;
@@ -63,11 +63,11 @@ static void read_containers(struct pod *pod, const char *list, const struct pod_
             return; /* excess ephemeral containers must not fail the pod */
         }
         struct pod_container *container = &pod->containers[pod->container_count++];
-        *container = *like;
+        *container = *prototype;
         container->name = copy(pod->arena, tt_json_get_str(spec, "name"));
         container->image = copy(pod->arena, tt_json_get_str(spec, "image"));
         container->spec = spec;
-        container->is_sidecar = container->is_init && tt_pod_goes_on(spec);
+        container->is_sidecar = container->is_init && tt_pod_is_sidecar(spec);
     }
 }
 
@@ -83,13 +83,13 @@ static int read_pod(struct pod *pod, struct tt_str json, struct tt_err *err)
     pod->status = yyjson_obj_get(pod->root, "status");
     pod->init_count = yyjson_arr_size(yyjson_obj_get(pod->spec, "initContainers"));
     size_t count = yyjson_arr_size(yyjson_obj_get(pod->spec, "containers"));
-    size_t others = yyjson_arr_size(yyjson_obj_get(pod->spec, "ephemeralContainers"));
+    size_t ephemeral_count = yyjson_arr_size(yyjson_obj_get(pod->spec, "ephemeralContainers"));
     if (count == 0 || count + pod->init_count > POD_CONTAINERS_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "a pod must have 1 to %d containers, not %zu",
                        POD_CONTAINERS_MAX, count + pod->init_count);
     }
     pod->containers =
-        tt_arena_alloc(pod->arena, (count + pod->init_count + others) * sizeof *pod->containers);
+        tt_arena_alloc(pod->arena, (count + pod->init_count + ephemeral_count) * sizeof *pod->containers);
     if (pod->containers == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pod is too large");
     }
@@ -210,24 +210,24 @@ struct pod_apparmor pod_apparmor(const struct pod *pod, const struct pod_contain
     }
     (void)snprintf(key, sizeof key, "container.apparmor.security.beta.kubernetes.io/%s",
                    container->name);
-    yyjson_val *notes = tt_json_get(pod->root, "metadata.annotations");
-    struct tt_str note = tt_json_str_of(yyjson_obj_get(notes, key));
-    if (tt_str_starts(note, TT_STR("localhost/"))) {
-        return (struct pod_apparmor){TT_STR("Localhost"), tt_str_skip(note, 10)};
+    yyjson_val *annotations = tt_json_get(pod->root, "metadata.annotations");
+    struct tt_str annotation = tt_json_str_of(yyjson_obj_get(annotations, key));
+    if (tt_str_starts(annotation, TT_STR("localhost/"))) {
+        return (struct pod_apparmor){TT_STR("Localhost"), tt_str_skip(annotation, 10)};
     }
-    return (struct pod_apparmor){.type = tt_str_eq_c(note, "runtime/default")
+    return (struct pod_apparmor){.type = tt_str_eq_c(annotation, "runtime/default")
                                              ? TT_STR("RuntimeDefault")
-                                         : tt_str_eq_c(note, "unconfined") ? TT_STR("Unconfined")
-                                                                           : note};
+                                         : tt_str_eq_c(annotation, "unconfined") ? TT_STR("Unconfined")
+                                                                           : annotation};
 }
 
 /* Reports whether `address` is a wildcard hostIP. */
-static bool is_anywhere(struct tt_str address)
+static bool is_wildcard(struct tt_str address)
 {
     return address.len == 0 || tt_str_eq_c(address, "0.0.0.0");
 }
 
-static bool port_clashes(yyjson_val *port, yyjson_val *other)
+static bool port_conflicts(yyjson_val *port, yyjson_val *other)
 {
     int64_t number = tt_json_get_i64(port, "hostPort", 0);
     struct tt_str protocol = tt_json_get_str(port, "protocol");
@@ -235,38 +235,38 @@ static bool port_clashes(yyjson_val *port, yyjson_val *other)
     struct tt_str other_address = tt_json_get_str(other, "hostIP");
     return number > 0 && number == tt_json_get_i64(other, "hostPort", 0) &&
            tt_str_eq(protocol, tt_json_get_str(other, "protocol")) &&
-           (is_anywhere(address) || is_anywhere(other_address) ||
+           (is_wildcard(address) || is_wildcard(other_address) ||
             tt_str_eq(address, other_address));
 }
 
-static bool is_port_wanted(const struct pod *pod, yyjson_val *port)
+static bool uses_host_port(const struct pod *pod, yyjson_val *port)
 {
-    bool wanted = false;
-    for (size_t i = 0; i < pod->main_end && !wanted; i++) {
+    bool found = false;
+    for (size_t i = 0; i < pod->main_end && !found; i++) {
         size_t index;
         size_t count;
         yyjson_val *own;
         yyjson_arr_foreach(yyjson_obj_get(pod->containers[i].spec, "ports"), index, count, own)
         {
-            wanted = wanted || port_clashes(own, port);
+            found = found || port_conflicts(own, port);
         }
     }
-    return wanted;
+    return found;
 }
 
-bool pod_ports_clash(const struct pod *a, const struct pod *b)
+bool pod_ports_conflict(const struct pod *a, const struct pod *b)
 {
-    bool clash = false;
-    for (size_t i = 0; i < a->main_end && !clash; i++) {
+    bool conflict = false;
+    for (size_t i = 0; i < a->main_end && !conflict; i++) {
         size_t index;
         size_t count;
         yyjson_val *port;
         yyjson_arr_foreach(yyjson_obj_get(a->containers[i].spec, "ports"), index, count, port)
         {
-            clash = clash || (yyjson_obj_get(port, "hostPort") != NULL && is_port_wanted(b, port));
+            conflict = conflict || (yyjson_obj_get(port, "hostPort") != NULL && uses_host_port(b, port));
         }
     }
-    return clash;
+    return conflict;
 }
 
 struct tt_str pod_hostname(const struct pod *pod)

@@ -78,7 +78,7 @@ struct pod_apparmor {
 /* Returns the container's AppArmor profile from its fields, or else from the legacy annotation. */
 struct pod_apparmor pod_apparmor(const struct pod *pod, const struct pod_container *container);
 /* Reports whether the two pods request a conflicting host port. */
-bool pod_ports_clash(const struct pod *a, const struct pod *b);
+bool pod_ports_conflict(const struct pod *a, const struct pod *b);
 /* Returns spec.hostname, or else the pod's name, truncated to the length of a DNS label. */
 struct tt_str pod_hostname(const struct pod *pod);
 /* Returns the QoS class: "Guaranteed", "Burstable" or "BestEffort". */

@@ -41,14 +41,14 @@ static int write_file(const char *path, struct tt_str bytes)
 void pod_cache_put(const char *root, struct tt_str uid, struct tt_str json)
 {
     char path[PATH_SIZE];
-    char fresh[PATH_SIZE];
+    char temp_path[PATH_SIZE];
     char directory[PATH_SIZE];
-    if (!path_of(root, uid, SUFFIX, path) || !path_of(root, uid, ".new", fresh)) {
+    if (!path_of(root, uid, SUFFIX, path) || !path_of(root, uid, ".new", temp_path)) {
         return;
     }
     (void)snprintf(directory, sizeof directory, "%s/specs", root);
-    int failed = tt_dir_make(directory, 0700, NULL) == TT_OK ? write_file(fresh, json) : EIO;
-    if (failed == 0 && rename(fresh, path) != 0) {
+    int failed = tt_dir_create(directory, 0700, NULL) == TT_OK ? write_file(temp_path, json) : EIO;
+    if (failed == 0 && rename(temp_path, path) != 0) {
         failed = errno;
     }
     if (failed != 0) {

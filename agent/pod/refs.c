@@ -105,7 +105,7 @@ static void entry_closed(void *ctx)
 }
 
 /* Returns the namespace of a referenced object: `ns`, or "" for a cluster-scoped kind. */
-static struct tt_str place_of(enum pod_object_kind kind, struct tt_str ns)
+static struct tt_str namespace_of(enum pod_object_kind kind, struct tt_str ns)
 {
     return kind == POD_RUNTIME_CLASS ? TT_STR("") : ns;
 }
@@ -114,7 +114,7 @@ static struct tt_str key_of(struct tt_buf *buf, enum pod_object_kind kind, struc
                             struct tt_str name)
 {
     tt_buf_reset(buf);
-    tt_buf_printf(buf, "%d/%.*s/%.*s", kind, TT_STR_ARG(place_of(kind, ns)), TT_STR_ARG(name));
+    tt_buf_printf(buf, "%d/%.*s/%.*s", kind, TT_STR_ARG(namespace_of(kind, ns)), TT_STR_ARG(name));
     return tt_buf_view(buf);
 }
 
@@ -129,7 +129,7 @@ static int entry_new(struct refs *refs, enum pod_object_kind kind, struct tt_str
     const struct tt_informer_config config = {.loop = refs->loop,
                                               .client = refs->client,
                                               .resource = kinds[kind].resource,
-                                              .namespace = place_of(kind, ns),
+                                              .namespace = namespace_of(kind, ns),
                                               .field_selector = tt_buf_view(&selector),
                                               .changed = entry_changed,
                                               .synced = entry_synced,
@@ -171,7 +171,7 @@ void refs_begin(struct refs *refs)
     refs->round++;
 }
 
-void refs_want(struct refs *refs, const struct pod *pod)
+void refs_mark(struct refs *refs, const struct pod *pod)
 {
     struct tt_str ns = tt_str_c(pod->namespace);
     for (size_t i = 0; i < pod->object_count; i++) {
@@ -223,7 +223,7 @@ static enum ref_state get(void *ctx, enum pod_object_kind kind, struct tt_str ns
     struct tt_str key = key_of(&buf, kind, ns, name);
     const struct entry *entry = tt_buf_ok(&buf) ? tt_map_get(refs->entries, key) : NULL;
     if (entry == NULL && tt_map_count(refs->entries) >= REFS_MAX) {
-        return REF_NO_ROOM;
+        return REF_OVER_LIMIT;
     }
     if (entry == NULL || !entry->is_synced) {
         return REF_UNKNOWN;
@@ -253,7 +253,7 @@ int ref_find(const struct ref_source *source, const struct pod *pod, const struc
         return query->is_optional ? TT_OK
                                   : TT_FAIL(err, TT_ENOTFOUND, "%s \"%.*s\" not found", kind,
                                             TT_STR_ARG(query->name));
-    case REF_NO_ROOM:
+    case REF_OVER_LIMIT:
         return TT_FAIL(err, TT_ETOOLARGE,
                        "%s \"%.*s\": this node's pods reference more than %d ConfigMaps and Secrets",
                        kind, TT_STR_ARG(query->name), REFS_MAX);

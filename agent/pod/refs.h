@@ -16,7 +16,7 @@
 enum { REFS_MAX = 512 };
 enum ref_state {
     REF_UNKNOWN, /* not fetched yet */
-    REF_NO_ROOM, /* not watched: REFS_MAX was reached */
+    REF_OVER_LIMIT, /* not watched: REFS_MAX was reached */
     REF_ABSENT,
     REF_PRESENT
 };
@@ -49,7 +49,7 @@ struct refs *refs_new(struct tt_loop *loop, struct tt_api_client *client,
 /* Mark and sweep: call refs_begin, then refs_mark for each pod, then refs_end, which stops the
  * watches of unmarked objects. */
 void refs_begin(struct refs *refs);
-void refs_want(struct refs *refs, const struct pod *pod);
+void refs_mark(struct refs *refs, const struct pod *pod);
 void refs_end(struct refs *refs);
 struct ref_source refs_source(struct refs *refs);
 void refs_close(struct refs *refs, void (*closed)(void *ctx), void *ctx); /* frees refs */

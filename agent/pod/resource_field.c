@@ -26,7 +26,7 @@ static int container_of(const struct env_context *context, const struct pod_cont
 }
 
 /* Returns the node's allocatable amount of the resource `name`, in nano units. */
-static tt_i128 whole_node(const struct env_context *context, struct tt_str name)
+static tt_i128 node_allocatable(const struct env_context *context, struct tt_str name)
 {
     return tt_str_eq_c(name, "cpu")                 ? context->node_size.cpu_milli * (NANO / 1000)
            : tt_str_eq_c(name, "memory")            ? context->node_size.memory * NANO
@@ -56,7 +56,7 @@ static int amount_of(const struct env_context *context, const struct pod_contain
         return TT_FAIL(err, TT_EBADREQUEST, "resourceFieldRef: %.*s of container %s is not a valid quantity",
                        TT_STR_ARG(resource), container->name);
     }
-    *ret_nano = is_limit && quantity.nano == 0 ? whole_node(context, name) : quantity.nano;
+    *ret_nano = is_limit && quantity.nano == 0 ? node_allocatable(context, name) : quantity.nano;
     return TT_OK;
 }
 

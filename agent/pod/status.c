@@ -26,7 +26,7 @@ static void write_time(struct tt_json_writer *json, const char *key, uint64_t wa
 
 static const struct rt_container *instance(const struct writer *w, size_t index, size_t age)
 {
-    return rt_pod_container(&w->in->seen, tt_str_c(w->in->pod->containers[index].name), age);
+    return rt_pod_container(&w->in->observed, tt_str_c(w->in->pod->containers[index].name), age);
 }
 
 /* ---- containers ---- */
@@ -97,11 +97,11 @@ static bool init_done(const struct writer *w, struct tt_buf *text)
 }
 
 /* Reports whether the terminated instance `ended` will be restarted after a backoff. */
-static bool backs_off(const struct writer *w, size_t index, const struct rt_container *ended)
+static bool is_backing_off(const struct writer *w, size_t index, const struct rt_container *ended)
 {
     const struct pod *pod = w->in->pod;
     bool again = plan_restarts(pod, &pod->containers[index], ended) &&
-                 plan_end_of(pod, &w->in->seen) == PLAN_GOES_ON;
+                 plan_outcome_of(pod, &w->in->observed) == PLAN_ACTIVE;
     return again && !pod->is_deleting && plan_restart_delay_ms(ended) > 0;
 }
 
@@ -126,7 +126,7 @@ static void write_state(struct writer *w, size_t index, const struct rt_containe
     } else if (known->reason != NULL) {
         write_waiting(&w->json, known->reason, known->message);
     } else if (newest != NULL && newest->state == RT_EXITED) {
-        if (backs_off(w, index, newest)) {
+        if (is_backing_off(w, index, newest)) {
             write_crash_loop(w, index, newest);
         } else {
             write_terminated(&w->json, newest);
@@ -140,11 +140,11 @@ static void write_state(struct writer *w, size_t index, const struct rt_containe
 
 /* Returns the instance for lastState: `newest` while it waits to restart, otherwise its
  * predecessor. Returns NULL unless that instance has exited. */
-static const struct rt_container *last_end(const struct writer *w, size_t index,
+static const struct rt_container *last_terminated(const struct writer *w, size_t index,
                                            const struct rt_container *newest)
 {
     bool waits = newest != NULL && newest->state == RT_EXITED &&
-                 (w->in->containers[index].reason != NULL || backs_off(w, index, newest));
+                 (w->in->containers[index].reason != NULL || is_backing_off(w, index, newest));
     const struct rt_container *end = waits ? newest : instance(w, index, 1);
     return end != NULL && end->state == RT_EXITED ? end : NULL;
 }
@@ -153,7 +153,7 @@ static void write_container(struct writer *w, size_t index)
 {
     const struct pod_container *container = &w->in->pod->containers[index];
     const struct rt_container *newest = instance(w, index, 0);
-    const struct rt_container *end = last_end(w, index, newest);
+    const struct rt_container *end = last_terminated(w, index, newest);
     char id[RT_ID_SIZE + 16] = "";
     if (newest != NULL) {
         (void)snprintf(id, sizeof id, "containerd://%s", newest->id);
@@ -178,7 +178,7 @@ static void write_container(struct writer *w, size_t index)
 
 static void write_containers(struct writer *w, const char *key, size_t first, size_t end)
 {
-    if (first == end || (w->in->refused_reason != NULL && w->in->seen.container_count == 0)) {
+    if (first == end || (w->in->rejected_reason != NULL && w->in->observed.container_count == 0)) {
         return; /* rejected at admission, so it has no containers */
     }
     tt_json_array(&w->json, key);
@@ -193,19 +193,19 @@ static void write_containers(struct writer *w, const char *key, size_t first, si
 static const char *phase_of(const struct writer *w)
 {
     const struct pod *pod = w->in->pod;
-    if (w->in->refused_reason != NULL) {
+    if (w->in->rejected_reason != NULL) {
         return "Failed";
     }
     if (pod->is_finished) {
         return tt_str_eq_c(tt_json_get_str(pod->status, "phase"), "Succeeded") ? "Succeeded"
                                                                                : "Failed";
     }
-    switch (plan_end_of(pod, &w->in->seen)) {
+    switch (plan_outcome_of(pod, &w->in->observed)) {
     case PLAN_SUCCEEDED:
         return "Succeeded";
     case PLAN_FAILED:
         return "Failed";
-    case PLAN_GOES_ON:
+    case PLAN_ACTIVE:
         break;
     }
     for (size_t i = pod->init_count; i < pod->main_end; i++) {
@@ -287,8 +287,8 @@ static bool unready(const struct writer *w, struct tt_buf *text)
     const struct pod *pod = w->in->pod;
     bool any = false;
     for (size_t i = 0; i < pod->main_end; i++) {
-        bool goes_on = !pod->containers[i].is_init || pod->containers[i].is_sidecar;
-        if (goes_on && !is_ready(w, i)) {
+        bool is_long_running = !pod->containers[i].is_init || pod->containers[i].is_sidecar;
+        if (is_long_running && !is_ready(w, i)) {
             tt_buf_printf(text, "%s%s", any ? " " : "containers with unready status: [",
                           w->in->pod->containers[i].name);
             any = true;
@@ -301,7 +301,7 @@ static bool unready(const struct writer *w, struct tt_buf *text)
 }
 
 /* Copies the conditions that others own (the scheduler's, readiness gates) unchanged. */
-static void write_foreign(struct writer *w)
+static void write_other_conditions(struct writer *w)
 {
     static const char *const own[] = {"PodReadyToStartContainers", "Initialized", "ContainersReady",
                                       "Ready"};
@@ -333,9 +333,9 @@ static void write_ready(struct writer *w, bool ready, const char *reason, const 
                         tt_buf_ok(&text) ? text.ptr : NULL);
         return;
     }
-    bool is_leaving = w->in->pod->is_deleting;
-    write_condition(w, "Ready", ready && !is_leaving,
-                    reason == NULL && is_leaving ? "PodIsTerminating" : reason, message);
+    bool is_terminating = w->in->pod->is_deleting;
+    write_condition(w, "Ready", ready && !is_terminating,
+                    reason == NULL && is_terminating ? "PodIsTerminating" : reason, message);
 }
 
 static void write_conditions(struct writer *w)
@@ -346,9 +346,9 @@ static void write_conditions(struct writer *w)
     tt_buf_init(&waiting, 8 << 10);
     bool completed = strcmp(w->phase, "Succeeded") == 0;
     bool ended = completed || strcmp(w->phase, "Failed") == 0;
-    bool sandbox = w->in->seen.sandbox_count > 0 && w->in->seen.sandboxes[0].ready;
+    bool sandbox = w->in->observed.sandbox_count > 0 && w->in->observed.sandboxes[0].ready;
     tt_json_array(&w->json, "conditions");
-    write_foreign(w);
+    write_other_conditions(w);
     write_condition(w, "PodReadyToStartContainers", sandbox, NULL, NULL);
     bool done = init_done(w, &waiting) || completed;
     write_condition(w, "Initialized", done, done ? NULL : "ContainersNotInitialized",
@@ -369,8 +369,8 @@ static void write_addresses(struct writer *w)
 {
     const struct pod *pod = w->in->pod;
     const char *ip = "";
-    if (w->in->seen.sandbox_count > 0 && w->in->seen.sandboxes[0].ready) {
-        ip = pod->host_network ? w->in->host_ip : w->in->seen.sandboxes[0].ip;
+    if (w->in->observed.sandbox_count > 0 && w->in->observed.sandboxes[0].ready) {
+        ip = pod->host_network ? w->in->host_ip : w->in->observed.sandboxes[0].ip;
     }
     tt_json_c(&w->json, "hostIP", w->in->host_ip);
     tt_json_array(&w->json, "hostIPs");
@@ -399,9 +399,9 @@ void status_write(const struct status_input *input, struct tt_buf *buf)
     tt_json_begin(&w.json, buf);
     tt_json_object(&w.json, NULL);
     tt_json_c(&w.json, "phase", w.phase);
-    if (input->refused_reason != NULL) {
-        tt_json_c(&w.json, "reason", input->refused_reason);
-        tt_json_c(&w.json, "message", input->refused_message);
+    if (input->rejected_reason != NULL) {
+        tt_json_c(&w.json, "reason", input->rejected_reason);
+        tt_json_c(&w.json, "message", input->rejected_message);
     }
     tt_json_c(&w.json, "qosClass", pod_qos(input->pod));
     if (since.len > 0) {

@@ -17,11 +17,11 @@ struct status_container {
 };
 struct status_input {
     const struct pod *pod;                     /* borrowed */
-    struct rt_pod seen;                        /* the runtime's state */
+    struct rt_pod observed;                        /* the runtime's state */
     const struct status_container *containers; /* one per container of the pod */
     const char *host_ip;                       /* borrowed */
-    const char *refused_reason;  /* e.g. "OutOfcpu"; NULL if admitted */
-    const char *refused_message; /* used only with rejected_reason */
+    const char *rejected_reason;  /* e.g. "OutOfcpu"; NULL if admitted */
+    const char *rejected_message; /* used only with rejected_reason */
     yyjson_val *previous; /* previous status; preserves transition times */
     uint64_t start_ms;    /* wall time; startTime if there is none yet */
     uint64_t now_ms;      /* wall time; for new transitions */

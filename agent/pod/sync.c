@@ -17,8 +17,8 @@ enum {
     PODS_MAX = 4096,
     RESYNC_MS = 5000,
     LIST_RETRY_MS = 1000,
-    LIST_RESTS = 4, /* idle time between lists, as a multiple of the last one's duration */
-    LIST_REST_MS_MAX = 2000, /* cap, so that one slow list does not stall syncing */
+    LIST_IDLE_FACTOR = 4, /* idle time between lists, as a multiple of the last one's duration */
+    LIST_IDLE_MS_MAX = 2000, /* cap, so that one slow list does not stall syncing */
 };
 
 uint64_t sync_wall_ms(const struct sync *sync)
@@ -31,7 +31,7 @@ uint64_t sync_mono_ms(const struct sync *sync)
     return tt_clock_ms(sync->config.clock);
 }
 
-static void pass_in(struct sync *sync, uint64_t delay_ms)
+static void schedule_pass(struct sync *sync, uint64_t delay_ms)
 {
     uint64_t due_ms = sync_mono_ms(sync) + delay_ms;
     if (sync->closing || (sync->pass_due_ms != 0 && sync->pass_due_ms <= due_ms)) {
@@ -41,20 +41,20 @@ static void pass_in(struct sync *sync, uint64_t delay_ms)
     tt_timer_start(&sync->pass, delay_ms, 0);
 }
 
-void sync_look_in(struct sync_pod *sp, uint64_t delay_ms)
+void sync_requeue(struct sync_pod *sp, uint64_t delay_ms)
 {
     uint64_t due_ms = sync_mono_ms(sp->sync) + delay_ms;
-    sp->look_ms = sp->look_ms == 0 || due_ms < sp->look_ms ? due_ms : sp->look_ms;
-    pass_in(sp->sync, delay_ms);
+    sp->next_sync_ms = sp->next_sync_ms == 0 || due_ms < sp->next_sync_ms ? due_ms : sp->next_sync_ms;
+    schedule_pass(sp->sync, delay_ms);
 }
 
-void sync_look_at_all(struct sync *sync)
+void sync_requeue_all(struct sync *sync)
 {
-    sync->looks_at_all = true;
-    pass_in(sync, 0);
+    sync->syncs_all = true;
+    schedule_pass(sync, 0);
 }
 
-struct rt_pod sync_seen(const struct sync *sync, const struct sync_pod *sp)
+struct rt_pod sync_observed(const struct sync *sync, const struct sync_pod *sp)
 {
     return rt_snapshot_pod(sync->snapshot, tt_str_c(sp->uid));
 }
@@ -67,14 +67,14 @@ bool sync_slot_busy(const struct sync *sync, const struct sync_slot *slot)
 struct env_context sync_env_context(const struct sync_pod *sp)
 {
     const struct sync_config *config = &sp->sync->config;
-    struct rt_pod seen = sync_seen(sp->sync, sp);
+    struct rt_pod observed = sync_observed(sp->sync, sp);
     return (struct env_context){
         .pod = sp->pod,
         .refs = sp->sync->config.refs != NULL ? refs_source(sp->sync->config.refs)
                                               : sp->sync->config.source,
         .node_name = sp->sync->node_name,
         .host_ip = sp->sync->host_ip,
-        .pod_ip = seen.sandbox_count > 0 ? seen.sandboxes[0].ip : "",
+        .pod_ip = observed.sandbox_count > 0 ? observed.sandboxes[0].ip : "",
         .node_size = {sp->sync->config.limits.cpu_milli, sp->sync->config.limits.memory},
         .node_storage = sp->sync->config.limits.storage,
         .tokens = config->tokens != NULL ? tokens_source(config->tokens) : (struct token_source){0},
@@ -138,7 +138,7 @@ static bool is_same_map(yyjson_val *a, yyjson_val *b)
 }
 
 /* Reports whether labels and annotations, the mutable inputs of downward API volumes, are equal. */
-static bool shows_the_same(const struct pod *a, const struct pod *b)
+static bool has_same_metadata(const struct pod *a, const struct pod *b)
 {
     return is_same_map(tt_json_get(a->root, "metadata.labels"),
                        tt_json_get(b->root, "metadata.labels")) &&
@@ -146,29 +146,29 @@ static bool shows_the_same(const struct pod *a, const struct pod *b)
                        tt_json_get(b->root, "metadata.annotations"));
 }
 
-static void look_at_slot(struct sync_slot *slot, const char *reason)
+static void clear_backoff(struct sync_slot *slot, const char *reason)
 {
-    if (slot->is_early || (strcmp(slot->reason, reason) == 0 && !slot->is_hopeless)) {
+    if (slot->is_waiting || (strcmp(slot->reason, reason) == 0 && !slot->is_permanent)) {
         slot->retry_ms = 0;
     }
 }
 
 /* Clears the backoff of failures caused by a missing object. Other failures keep their backoff. */
-static void look_again(struct sync_pod *sp)
+static void inputs_changed(struct sync_pod *sp)
 {
     sp->volumes_stale = sp->has_files;
     sp->volumes_retry_ms = 0;
     sp->object_changes++;
     for (size_t i = 0; i < sp->container_count; i++) {
-        look_at_slot(&sp->containers[i], SYNC_REASON_CONFIG);
+        clear_backoff(&sp->containers[i], SYNC_REASON_CONFIG);
     }
-    look_at_slot(&sp->sandbox, SYNC_REASON_MOUNT);
+    clear_backoff(&sp->sandbox, SYNC_REASON_MOUNT);
 }
 
 static void set_pod(struct sync_pod *sp, struct pod *pod)
 {
-    if (pod != NULL && sp->pod != NULL && !shows_the_same(sp->pod, pod)) {
-        look_again(sp);
+    if (pod != NULL && sp->pod != NULL && !has_same_metadata(sp->pod, pod)) {
+        inputs_changed(sp);
     }
     if (pod != NULL && sp->container_count < pod->container_count) {
         size_t size = sizeof *sp->containers;
@@ -183,7 +183,7 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
     sp->sync->refs_stale = true;
 }
 
-static void take_pod(struct sync *sync, struct tt_str json, bool is_cached)
+static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
 {
     struct pod *pod;
     struct tt_err err;
@@ -194,7 +194,7 @@ static void take_pod(struct sync *sync, struct tt_str json, bool is_cached)
     if (pod_new(json, &pod, &err) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "sync", "failed to parse a pod; its containers are left unchanged",
                TT_F_ERR(&err));
-        sync->is_blind = sync->is_blind || !is_cached;
+        sync->has_unparsed_pod = sync->has_unparsed_pod || !is_cached;
         return;
     }
     struct sync_pod *sp = entry_of(sync, tt_str_c(pod->uid));
@@ -204,17 +204,17 @@ static void take_pod(struct sync *sync, struct tt_str json, bool is_cached)
     }
     set_pod(sp, pod);
     sp->is_cached = is_cached;
-    sync_look_in(sp, 0);
+    sync_requeue(sp, 0);
 }
 
 void sync_pod_changed(struct sync *sync, struct tt_str json)
 {
-    take_pod(sync, json, false);
+    update_pod(sync, json, false);
 }
 
 void sync_pod_cached(struct sync *sync, struct tt_str json)
 {
-    take_pod(sync, json, true);
+    update_pod(sync, json, true);
 }
 
 void sync_pod_deleted(struct sync *sync, struct tt_str uid)
@@ -223,7 +223,7 @@ void sync_pod_deleted(struct sync *sync, struct tt_str uid)
     if (sp != NULL && !sync->closing) {
         set_pod(sp, NULL);
         sp->is_deleted = true;
-        sync_look_in(sp, 0);
+        sync_requeue(sp, 0);
     }
 }
 
@@ -265,7 +265,7 @@ static void drop_cached(struct sync *sync)
 
 /* Forces all statuses to be resent. A relist may mean that the servers were restored from a backup
  * and have lost later updates. */
-static void tell_again(struct sync *sync)
+static void resend_statuses(struct sync *sync)
 {
     size_t cursor = 0;
     struct tt_str uid;
@@ -278,17 +278,17 @@ static void tell_again(struct sync *sync)
 
 void sync_pods_complete(struct sync *sync)
 {
-    if (sync->is_blind) {
+    if (sync->has_unparsed_pod) {
         return; /* an apparent orphan may be the unparsable pod */
     }
     drop_cached(sync);
     if (sync->is_complete) {
-        tell_again(sync);
+        resend_statuses(sync);
     } else {
         sync->is_complete = true;
         adopt_files(sync);
     }
-    sync_look_at_all(sync);
+    sync_requeue_all(sync);
 }
 
 void sync_refs_changed(struct sync *sync)
@@ -297,17 +297,17 @@ void sync_refs_changed(struct sync *sync)
     struct tt_str uid;
     void *value;
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
-        look_again(value);
+        inputs_changed(value);
     }
-    sync_look_at_all(sync);
+    sync_requeue_all(sync);
 }
 
 void sync_token_changed(struct sync *sync, struct tt_str pod_uid)
 {
     struct sync_pod *sp = tt_map_get(sync->pods, pod_uid);
     if (sp != NULL) {
-        look_again(sp);
-        sync_look_in(sp, 0);
+        inputs_changed(sp);
+        sync_requeue(sp, 0);
     }
 }
 
@@ -320,13 +320,13 @@ static void adopt_unknown(struct sync *sync)
     }
 }
 
-static uint64_t list_rest_ms(uint64_t took_ms, bool has_failed)
+static uint64_t list_idle_ms(uint64_t took_ms, bool has_failed)
 {
-    uint64_t rest_ms = LIST_RESTS * took_ms;
+    uint64_t idle_ms = LIST_IDLE_FACTOR * took_ms;
     if (has_failed) { /* usually a timeout, so the duration is meaningless */
         return LIST_RETRY_MS;
     }
-    return rest_ms < LIST_REST_MS_MAX ? rest_ms : LIST_REST_MS_MAX;
+    return idle_ms < LIST_IDLE_MS_MAX ? idle_ms : LIST_IDLE_MS_MAX;
 }
 
 static void listed(struct rt_call *call, const struct tt_err *err)
@@ -334,7 +334,7 @@ static void listed(struct rt_call *call, const struct tt_err *err)
     struct sync *sync = call->ctx;
     uint64_t now_ms = sync_mono_ms(sync);
     sync->list_running = false;
-    sync->list_due_ms = now_ms + list_rest_ms(now_ms - sync->list_began_ms, err != NULL);
+    sync->list_due_ms = now_ms + list_idle_ms(now_ms - sync->list_began_ms, err != NULL);
     if (err == NULL) {
         rt_snapshot_free(sync->snapshot);
         sync->snapshot = call->snapshot;
@@ -352,29 +352,29 @@ static void listed(struct rt_call *call, const struct tt_err *err)
     if (err != NULL) {
         tt_timer_start(&sync->resync, LIST_RETRY_MS, RESYNC_MS);
     }
-    if (sync->list_wanted && err == NULL) {
-        sync_want_list(sync);
+    if (sync->list_pending && err == NULL) {
+        sync_request_list(sync);
     }
-    sync_look_at_all(sync);
+    sync_requeue_all(sync);
 }
 
-void sync_want_list(struct sync *sync)
+void sync_request_list(struct sync *sync)
 {
     struct tt_err err;
     uint64_t now_ms = sync_mono_ms(sync);
     tt_err_init(&err);
-    sync->list_wanted = true;
+    sync->list_pending = true;
     if (sync->list_running || sync->closing) {
         return;
     }
     if (now_ms < sync->list_due_ms) {
-        pass_in(sync, sync->list_due_ms - now_ms); /* the pass retries the list */
+        schedule_pass(sync, sync->list_due_ms - now_ms); /* the pass retries the list */
         return;
     }
     sync->list = (struct rt_call){.verb = RT_RECOVER, .done = listed, .ctx = sync};
     if (rt_start(sync->config.driver, &sync->list, &err) == TT_OK) {
         sync->list_running = true;
-        sync->list_wanted = false;
+        sync->list_pending = false;
         sync->list_began_ms = now_ms;
         sync->list_seq++;
     }
@@ -387,7 +387,7 @@ static const uint64_t settle_ms[] = {50, 100, 250, 600, 1500};
 
 void sync_runtime_changed(struct sync *sync)
 {
-    sync_want_list(sync);
+    sync_request_list(sync);
     sync->settle_step = 0;
     if (!sync->closing) {
         tt_timer_start(&sync->settle, settle_ms[0], 0);
@@ -397,7 +397,7 @@ void sync_runtime_changed(struct sync *sync)
 static void settle_fired(struct tt_timer *timer)
 {
     struct sync *sync = TT_CONTAINER_OF(timer, struct sync, settle);
-    sync_want_list(sync);
+    sync_request_list(sync);
     if (++sync->settle_step < sizeof settle_ms / sizeof settle_ms[0]) {
         tt_timer_start(&sync->settle, settle_ms[sync->settle_step], 0);
     }
@@ -407,12 +407,12 @@ static void resync_fired(struct tt_timer *timer)
 {
     struct sync *sync = TT_CONTAINER_OF(timer, struct sync, resync);
     sync_rotate_logs(sync);
-    sync_want_list(sync);
+    sync_request_list(sync);
 }
 
 /* ---- passes ---- */
 
-static void want_refs(struct sync *sync)
+static void mark_refs(struct sync *sync)
 {
     if (sync->config.refs == NULL || !sync->refs_stale) {
         return;
@@ -425,29 +425,29 @@ static void want_refs(struct sync *sync)
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
         const struct sync_pod *sp = value;
         if (sp->pod != NULL && !sp->pod->is_finished) {
-            refs_want(sync->config.refs, sp->pod);
+            refs_mark(sync->config.refs, sp->pod);
         }
     }
     refs_end(sync->config.refs);
 }
 
 /* Marks the pod as permanently failed. sp->rejected_message must already be set. */
-static void refuse(struct sync_pod *sp, const char *reason)
+static void reject(struct sync_pod *sp, const char *reason)
 {
-    (void)snprintf(sp->refused_reason, sizeof sp->refused_reason, "%s", reason);
+    (void)snprintf(sp->rejected_reason, sizeof sp->rejected_reason, "%s", reason);
     TT_LOG(TT_LOG_WARN, "sync", "pod rejected", TT_F_C("namespace", sp->pod->namespace),
-           TT_F_C("name", sp->pod->name), TT_F_C("err", sp->refused_message));
-    events_pod(sp->sync->config.events, (struct events_about){sp->pod, SIZE_MAX}, EVENTS_WARNING,
-               reason, "%s", sp->refused_message);
+           TT_F_C("name", sp->pod->name), TT_F_C("err", sp->rejected_message));
+    events_pod(sp->sync->config.events, (struct events_subject){sp->pod, SIZE_MAX}, EVENTS_WARNING,
+               reason, "%s", sp->rejected_message);
 }
 
-static void refuse_room(struct sync_pod *sp, const char *reason, const char *what, int64_t wanted,
+static void reject_out_of(struct sync_pod *sp, const char *reason, const char *what, int64_t requested,
                         int64_t left)
 {
-    (void)snprintf(sp->refused_message, sizeof sp->refused_message,
+    (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                    "Node didn't have enough resource: %s, requested: %lld, free: %lld", what,
-                   (long long)wanted, (long long)left);
-    refuse(sp, reason);
+                   (long long)requested, (long long)left);
+    reject(sp, reason);
 }
 
 /* Enforces activeDeadlineSeconds, measured from status.startTime regardless of who set it. */
@@ -456,9 +456,9 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
     const struct pod *pod = sp->pod;
     int64_t allowed_s = tt_json_get_i64(pod->spec, "activeDeadlineSeconds", 0);
     uint64_t start_ms;
-    const struct rt_pod seen = sync_seen(sp->sync, sp);
-    if (allowed_s <= 0 || pod->is_finished || pod->is_deleting || sp->refused_reason[0] != '\0' ||
-        plan_end_of(pod, &seen) != PLAN_GOES_ON) {
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    if (allowed_s <= 0 || pod->is_finished || pod->is_deleting || sp->rejected_reason[0] != '\0' ||
+        plan_outcome_of(pod, &observed) != PLAN_ACTIVE) {
         return;
     }
     yyjson_val *status = sp->previous != NULL ? sp->previous : pod->status;
@@ -467,12 +467,12 @@ static void check_deadline(struct sync_pod *sp, uint64_t now_ms)
     }
     uint64_t end_ms = start_ms + (uint64_t)allowed_s * 1000;
     if (now_ms < end_ms) {
-        sync_look_in(sp, end_ms - now_ms);
+        sync_requeue(sp, end_ms - now_ms);
         return;
     }
-    (void)snprintf(sp->refused_message, sizeof sp->refused_message,
+    (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                    "Pod was active on the node longer than the specified deadline");
-    refuse(sp, "DeadlineExceeded");
+    reject(sp, "DeadlineExceeded");
 }
 
 /* Rejects the pod if it does not fit alongside those already admitted. Runs once per pod; a pod
@@ -481,46 +481,46 @@ static void admit(struct sync_pod *sp)
 {
     struct sync *sync = sp->sync;
     struct sync_limits used = {.pods = 0};
-    struct pod_resources wanted = pod_requests(sp->pod);
+    struct pod_resources requested = pod_requests(sp->pod);
     size_t cursor = 0;
     struct tt_str uid;
     void *value;
-    bool clashes = false;
+    bool has_port_conflict = false;
     sp->is_admitted = true;
-    if (sync_seen(sync, sp).sandbox_count > 0 || sp->pod->is_finished || sp->pod->is_deleting) {
+    if (sync_observed(sync, sp).sandbox_count > 0 || sp->pod->is_finished || sp->pod->is_deleting) {
         return;
     }
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
         const struct sync_pod *other = value;
         if (other == sp || other->pod == NULL || !other->is_admitted ||
-            other->refused_reason[0] != '\0' || other->pod->is_finished) {
+            other->rejected_reason[0] != '\0' || other->pod->is_finished) {
             continue;
         }
         struct pod_resources requests = pod_requests(other->pod);
         used.cpu_milli += requests.cpu_milli;
         used.memory += requests.memory;
         used.pods++;
-        clashes = clashes || pod_ports_clash(sp->pod, other->pod);
+        has_port_conflict = has_port_conflict || pod_ports_conflict(sp->pod, other->pod);
     }
     const struct sync_limits *limits = &sync->config.limits;
     if (used.pods + 1 > limits->pods) {
-        refuse_room(sp, "OutOfpods", "pods", 1, limits->pods - used.pods);
-    } else if (used.cpu_milli + wanted.cpu_milli > limits->cpu_milli) {
-        refuse_room(sp, "OutOfcpu", "cpu", wanted.cpu_milli, limits->cpu_milli - used.cpu_milli);
-    } else if (used.memory + wanted.memory > limits->memory) {
-        refuse_room(sp, "OutOfmemory", "memory", wanted.memory, limits->memory - used.memory);
-    } else if (clashes) {
-        (void)snprintf(sp->refused_message, sizeof sp->refused_message,
+        reject_out_of(sp, "OutOfpods", "pods", 1, limits->pods - used.pods);
+    } else if (used.cpu_milli + requested.cpu_milli > limits->cpu_milli) {
+        reject_out_of(sp, "OutOfcpu", "cpu", requested.cpu_milli, limits->cpu_milli - used.cpu_milli);
+    } else if (used.memory + requested.memory > limits->memory) {
+        reject_out_of(sp, "OutOfmemory", "memory", requested.memory, limits->memory - used.memory);
+    } else if (has_port_conflict) {
+        (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
                        "Predicate NodePorts failed: another pod on the node uses a requested host port");
-        refuse(sp, "NodePorts");
+        reject(sp, "NodePorts");
     }
 }
 
-static bool is_gone(const struct sync *sync, const struct sync_pod *sp)
+static bool is_cleaned_up(const struct sync *sync, const struct sync_pod *sp)
 {
-    struct rt_pod seen = sync_seen(sync, sp);
+    struct rt_pod observed = sync_observed(sync, sp);
     return sp->pod == NULL && sp->steps == 0 && !sp->has_files && !sp->sending && !sp->deleting &&
-           seen.sandbox_count == 0 && seen.container_count == 0 &&
+           observed.sandbox_count == 0 && observed.container_count == 0 &&
            !sync_slot_busy(sync, &sp->sandbox);
 }
 
@@ -538,14 +538,14 @@ static void fill_records(const struct sync_pod *sp, struct plan_record *records)
 }
 
 /* Records a BackOff Event, once for each terminated instance whose restart is delayed. */
-static void tell_backoff(struct sync_pod *sp, uint64_t now_ms)
+static void record_backoff(struct sync_pod *sp, uint64_t now_ms)
 {
     const struct pod *pod = sp->pod;
-    const struct rt_pod seen = sync_seen(sp->sync, sp);
-    bool goes_on = !pod->is_deleting && plan_end_of(pod, &seen) == PLAN_GOES_ON;
-    for (size_t i = 0; i < pod->container_count && goes_on; i++) {
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    bool is_active = !pod->is_deleting && plan_outcome_of(pod, &observed) == PLAN_ACTIVE;
+    for (size_t i = 0; i < pod->container_count && is_active; i++) {
         const struct rt_container *newest =
-            rt_pod_container(&seen, tt_str_c(pod->containers[i].name), 0);
+            rt_pod_container(&observed, tt_str_c(pod->containers[i].name), 0);
         struct sync_slot *slot = &sp->containers[i];
         if (newest == NULL || newest->state != RT_EXITED ||
             (uint64_t)newest->finished_ms + plan_restart_delay_ms(newest) <= now_ms ||
@@ -554,7 +554,7 @@ static void tell_backoff(struct sync_pod *sp, uint64_t now_ms)
             continue;
         }
         (void)snprintf(slot->backoff_id, sizeof slot->backoff_id, "%s", newest->id);
-        events_pod(sp->sync->config.events, (struct events_about){pod, i}, EVENTS_WARNING,
+        events_pod(sp->sync->config.events, (struct events_subject){pod, i}, EVENTS_WARNING,
                    "BackOff", "Back-off restarting failed container %s in pod %s_%s(%s)",
                    pod->containers[i].name, pod->name, pod->namespace, pod->uid);
     }
@@ -565,7 +565,7 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
     struct plan_record records[POD_CONTAINERS_MAX];
     struct plan *plan = tt_xcalloc(1, sizeof *plan);
     if (sp->pod == NULL || sp->pod->is_deleting) {
-        sync_let_hooks_go(sp);
+        sync_detach_hooks(sp);
     }
     if (sp->pod != NULL) {
         if (!sp->is_admitted) {
@@ -573,17 +573,17 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
         }
         check_deadline(sp, sync_wall_ms(sync));
         if (sp->volumes_stale && !sp->pod->is_deleting) {
-            sync_project_again(sp);
+            sync_refresh_volumes(sp);
         }
         sync_check_pod(sp);
         fill_records(sp, records);
     }
     const struct plan_input input = {.pod = sp->pod,
-                                     .seen = sync_seen(sync, sp),
+                                     .observed = sync_observed(sync, sp),
                                      .records = records,
                                      .sandbox_busy = sync_slot_busy(sync, &sp->sandbox),
                                      .sandbox_retry_ms = sp->sandbox.retry_ms,
-                                     .refused = sp->refused_reason[0] != '\0',
+                                     .rejected = sp->rejected_reason[0] != '\0',
                                      .has_files = sp->has_files,
                                      .now_ms = sync_wall_ms(sync)};
     plan_pod(&input, plan);
@@ -591,11 +591,11 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
         sync_step(sp, &plan->actions[i]);
     }
     if (plan->wake_ms > 0) {
-        sync_look_in(sp, plan->wake_ms > input.now_ms ? plan->wake_ms - input.now_ms : 1);
+        sync_requeue(sp, plan->wake_ms > input.now_ms ? plan->wake_ms - input.now_ms : 1);
     }
     tt_free(plan);
     if (sp->pod != NULL) {
-        tell_backoff(sp, input.now_ms);
+        record_backoff(sp, input.now_ms);
         sync_report(sp);
     }
 }
@@ -603,17 +603,17 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
 /* Reports whether the pod is due. If it is due later, lowers *next_ms to that time. */
 static bool is_due(struct sync_pod *sp, uint64_t now_ms, uint64_t *next_ms)
 {
-    if (sp->look_ms != 0 && sp->look_ms <= now_ms) {
-        sp->look_ms = 0;
+    if (sp->next_sync_ms != 0 && sp->next_sync_ms <= now_ms) {
+        sp->next_sync_ms = 0;
         return true;
     }
-    if (sp->look_ms != 0 && (*next_ms == 0 || sp->look_ms < *next_ms)) {
-        *next_ms = sp->look_ms;
+    if (sp->next_sync_ms != 0 && (*next_ms == 0 || sp->next_sync_ms < *next_ms)) {
+        *next_ms = sp->next_sync_ms;
     }
     return false;
 }
 
-static void look_at(struct sync *sync, bool all)
+static void sync_due_pods(struct sync *sync, bool all)
 {
     size_t cursor = 0;
     struct tt_str uid;
@@ -625,35 +625,35 @@ static void look_at(struct sync *sync, bool all)
         if (!is_due(sp, now_ms, &next_ms) && !all) {
             continue;
         }
-        if (is_gone(sync, sp)) {
+        if (is_cleaned_up(sync, sp)) {
             (void)tt_map_remove(sync->pods, uid);
         } else if (sp->pod != NULL || sp->is_deleted || sync->is_complete) {
             plan_one(sync, sp);
         }
     }
     if (next_ms != 0) {
-        pass_in(sync, next_ms - now_ms);
+        schedule_pass(sync, next_ms - now_ms);
     }
 }
 
 static void pass_fired(struct tt_timer *timer)
 {
     struct sync *sync = TT_CONTAINER_OF(timer, struct sync, pass);
-    bool all = sync->looks_at_all;
+    bool all = sync->syncs_all;
     sync->pass_due_ms = 0;
     sync->pass_work = 0;
-    if (sync->list_wanted) {
-        sync_want_list(sync);
+    if (sync->list_pending) {
+        sync_request_list(sync);
     }
-    want_refs(sync);
+    mark_refs(sync);
     if (sync->snapshot == NULL) {
         return; /* never act without a snapshot */
     }
-    sync->looks_at_all = false;
-    look_at(sync, all);
-    if (sync_is_tired(sync)) {
-        sync->looks_at_all = true; /* for the deferred work */
-        pass_in(sync, 1);
+    sync->syncs_all = false;
+    sync_due_pods(sync, all);
+    if (sync_is_over_budget(sync)) {
+        sync->syncs_all = true; /* for the deferred work */
+        schedule_pass(sync, 1);
     }
 }
 

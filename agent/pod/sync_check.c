@@ -22,7 +22,7 @@ struct check_run {
     size_t index;              /* container index */
     enum sync_check_kind kind;
     char id[RT_ID_SIZE];       /* the probed instance */
-    enum { BY_NETWORK, BY_GRPC, BY_EXEC } way; /* selects one of the next three */
+    enum { BY_NETWORK, BY_GRPC, BY_EXEC } handler; /* selects one of the next three */
     struct probe probe;                        /* for httpGet and tcpSocket */
     struct grpc_check grpc;                    /* for grpc */
     struct rt_call call;                       /* for exec */
@@ -45,16 +45,16 @@ static uint64_t number(yyjson_val *spec, const char *name, int64_t fallback)
 
 /* ---- results ---- */
 
-static void tell_failure(const struct sync_pod *sp, const struct check_run *run,
+static void record_failure(const struct sync_pod *sp, const struct check_run *run,
                          const char *message)
 {
     static const char *const titles[SYNC_CHECKS] = {"Startup", "Liveness", "Readiness"};
-    events_pod(sp->sync->config.events, (struct events_about){run->pod, run->index}, EVENTS_WARNING,
+    events_pod(sp->sync->config.events, (struct events_subject){run->pod, run->index}, EVENTS_WARNING,
                "Unhealthy", "%s probe failed: %s", titles[run->kind], message);
 }
 
 /* Marks the instance for restart, with the probe's grace period or else the pod's. */
-static void unhealthy(struct sync_pod *sp, const struct check_run *run, const char *message)
+static void mark_unhealthy(struct sync_pod *sp, const struct check_run *run, const char *message)
 {
     struct sync_slot *slot = &sp->containers[run->index];
     slot->unhealthy_grace_s = number(spec_of(run->pod, run->index, run->kind),
@@ -67,7 +67,7 @@ static void unhealthy(struct sync_pod *sp, const struct check_run *run, const ch
 }
 
 /* Checkpoints the instance's milestones if they changed. */
-static void keep_reached(struct sync_pod *sp, size_t index, unsigned reached)
+static void save_milestones(struct sync_pod *sp, size_t index, unsigned reached)
 {
     struct sync_slot *slot = &sp->containers[index];
     if (slot->reached != reached) {
@@ -93,7 +93,7 @@ static unsigned reached_of(const struct sync_slot *slot)
            (slot->ready ? MILESTONE_READY : 0u);
 }
 
-static void count(struct sync_pod *sp, const struct check_run *run, bool ok, const char *message)
+static void record_result(struct sync_pod *sp, const struct check_run *run, bool ok, const char *message)
 {
     struct sync_slot *slot = &sp->containers[run->index];
     struct sync_check *check = &slot->checks[run->kind];
@@ -101,7 +101,7 @@ static void count(struct sync_pod *sp, const struct check_run *run, bool ok, con
     check->successes = ok ? check->successes + 1 : 0;
     check->failures = ok ? 0 : check->failures + 1;
     if (!ok) {
-        tell_failure(sp, run, message);
+        record_failure(sp, run, message);
     }
     bool up = check->successes >= number(spec, "successThreshold", 1);
     bool down = check->failures >= number(spec, "failureThreshold", 3);
@@ -116,7 +116,7 @@ static void count(struct sync_pod *sp, const struct check_run *run, bool ok, con
         break;
     }
     if (down) {
-        unhealthy(sp, run, message);
+        mark_unhealthy(sp, run, message);
     }
 }
 
@@ -131,8 +131,8 @@ static void finish(struct check_run *run, bool ok, const char *message)
         check->due_ms =
             sync_mono_ms(sync) +
             number(spec_of(run->pod, run->index, run->kind), "periodSeconds", 10) * 1000;
-        count(sp, run, ok, message);
-        keep_reached(sp, run->index, reached_of(slot));
+        record_result(sp, run, ok, message);
+        save_milestones(sp, run->index, reached_of(slot));
     }
     tt_list_remove(&run->link);
     sp->check_count--;
@@ -145,7 +145,7 @@ static void finish(struct check_run *run, bool ok, const char *message)
     if (sync->closing) {
         sync_free_when_done(sync);
     } else {
-        sync_look_in(sp, 0);
+        sync_requeue(sp, 0);
     }
 }
 
@@ -172,27 +172,27 @@ static void exec_done(struct rt_call *call, const struct tt_err *err)
 
 /* ---- starting probes ---- */
 
-static struct probe_about about(const struct check_run *run)
+static struct probe_subject subject_of(const struct check_run *run)
 {
     struct env_context context = sync_env_context(run->sp);
-    return (struct probe_about){.pod = run->pod,
+    return (struct probe_subject){.pod = run->pod,
                                 .index = run->index,
-                                .own_ip =
+                                .pod_ip =
                                     run->pod->host_network ? context.host_ip : context.pod_ip};
 }
 
 static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *target, bool http,
                          struct tt_err *err)
 {
-    const struct probe_about whom = about(run);
+    const struct probe_subject subject = subject_of(run);
     int r = TT_OK;
     run->probe.timeout_ms = number(spec, "timeoutSeconds", 1) * 1000;
     run->probe.done = probe_done;
     run->probe.ctx = run;
     if (http) {
-        r = probe_aim_http(&run->probe, &whom, target, &run->request, err);
+        r = probe_init_http(&run->probe, &subject, target, &run->request, err);
     } else {
-        probe_aim_tcp(&run->probe, &whom, target);
+        probe_init_tcp(&run->probe, &subject, target);
     }
     if (r == TT_OK) {
         probe_start(&run->probe, run->sp->sync->config.loop);
@@ -203,12 +203,12 @@ static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *ta
 static int start_grpc(struct check_run *run, yyjson_val *spec, yyjson_val *target,
                       struct tt_err *err)
 {
-    const struct probe_about whom = about(run);
+    const struct probe_subject subject = subject_of(run);
     const char *service = yyjson_get_str(yyjson_obj_get(target, "service"));
-    (void)snprintf(run->probe.host, sizeof run->probe.host, "%s", whom.own_ip);
-    run->way = BY_GRPC;
+    (void)snprintf(run->probe.host, sizeof run->probe.host, "%s", subject.pod_ip);
+    run->handler = BY_GRPC;
     run->grpc = (struct grpc_check){.host = run->probe.host,
-                                    .port = probe_port(&whom, yyjson_obj_get(target, "port")),
+                                    .port = probe_port(&subject, yyjson_obj_get(target, "port")),
                                     .service = service != NULL ? service : "",
                                     .timeout_ms = number(spec, "timeoutSeconds", 1) * 1000,
                                     .done = grpc_done,
@@ -227,7 +227,7 @@ static int start_exec(struct check_run *run, yyjson_val *spec, yyjson_val *comma
     {
         run->command[i] = yyjson_get_str(word); /* run holds a reference to the pod */
     }
-    run->way = BY_EXEC;
+    run->handler = BY_EXEC;
     run->call = (struct rt_call){.verb = RT_EXEC,
                                  .id = run->id,
                                  .command = run->command,
@@ -311,7 +311,7 @@ static void check_container(struct sync_pod *sp, size_t index)
                 start(sp, index, kind);
             }
         } else {
-            sync_look_in(sp, check->due_ms - now_ms);
+            sync_requeue(sp, check->due_ms - now_ms);
         }
     }
 }
@@ -327,10 +327,10 @@ static bool lacks_hook(const struct sync_pod *sp, size_t index)
 
 void sync_check_pod(struct sync_pod *sp)
 {
-    struct rt_pod seen = sync_seen(sp->sync, sp);
+    struct rt_pod observed = sync_observed(sp->sync, sp);
     for (size_t i = 0; i < sp->pod->container_count; i++) {
         const struct rt_container *newest =
-            rt_pod_container(&seen, tt_str_c(sp->pod->containers[i].name), 0);
+            rt_pod_container(&observed, tt_str_c(sp->pod->containers[i].name), 0);
         if (newest == NULL || newest->state != RT_RUNNING) {
             continue;
         }
@@ -350,9 +350,9 @@ void sync_checks_cancel(struct sync *sync)
 {
     for (struct tt_list *node = sync->checks.next; node != &sync->checks; node = node->next) {
         struct check_run *run = TT_CONTAINER_OF(node, struct check_run, link);
-        if (run->way == BY_NETWORK) {
+        if (run->handler == BY_NETWORK) {
             probe_cancel(&run->probe); /* done is asynchronous, so the list is stable */
-        } else if (run->way == BY_GRPC) {
+        } else if (run->handler == BY_GRPC) {
             grpc_check_cancel(&run->grpc);
         }
     }

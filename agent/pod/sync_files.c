@@ -35,7 +35,7 @@ static void work_free(struct work *work)
     if (sync->closing) {
         sync_free_when_done(sync);
     } else {
-        sync_look_in(sp, 0);
+        sync_requeue(sp, 0);
     }
 }
 
@@ -47,7 +47,7 @@ static int apply(struct files_job *job, struct tt_err *err)
     return volumes_apply(work->volumes, err);
 }
 
-static void say_stale(const struct sync_pod *sp, const struct tt_err *err)
+static void log_refresh_failed(const struct sync_pod *sp, const struct tt_err *err)
 {
     if (err->code != TT_EBUSY && err->code != TT_ENOTFOUND) {
         TT_LOG(TT_LOG_WARN, "sync", "failed to update a pod's volumes",
@@ -61,14 +61,14 @@ static void applied(struct files_job *job, const struct tt_err *err)
     struct work *work = job->ctx;
     struct sync_pod *sp = work->sp;
     if (err != NULL) { /* e.g. a full disk: retry even if no object changes */
-        say_stale(sp, err);
+        log_refresh_failed(sp, err);
         sp->volumes_stale = true;
         sp->volumes_retry_ms = sync_mono_ms(sp->sync) + PROJECT_RETRY_MS;
     }
     work_free(work);
 }
 
-bool sync_is_tired(const struct sync *sync)
+bool sync_is_over_budget(const struct sync *sync)
 {
     return sync->pass_work > PASS_WORK_MAX;
 }
@@ -77,16 +77,16 @@ int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
                       struct volumes **ret_volumes, struct tt_err *err)
 {
     struct budget budget;
-    struct env_context counted = *context;
+    struct env_context budgeted = *context;
     budget_init(&budget);
-    counted.budget = &budget;
-    int r = volumes_plan(sp->sync->root, &counted, ret_volumes, err);
+    budgeted.budget = &budget;
+    int r = volumes_plan(sp->sync->root, &budgeted, ret_volumes, err);
     sp->sync->pass_work += BUDGET_WORK - budget.left;
     budget_fini(&budget);
     return r;
 }
 
-void sync_project_again(struct sync_pod *sp)
+void sync_refresh_volumes(struct sync_pod *sp)
 {
     struct tt_err err;
     struct volumes *volumes = NULL;
@@ -94,17 +94,17 @@ void sync_project_again(struct sync_pod *sp)
     uint64_t now_ms = sync_mono_ms(sp->sync);
     tt_err_init(&err);
     if (now_ms < sp->volumes_retry_ms) {
-        sync_look_in(sp, sp->volumes_retry_ms - now_ms);
+        sync_requeue(sp, sp->volumes_retry_ms - now_ms);
         return;
     }
     /* One object may be mounted by every pod, so yield to the loop when over budget. */
-    if (sync_is_tired(sp->sync)) {
+    if (sync_is_over_budget(sp->sync)) {
         return;
     }
     /* A failed plan is not retried, since it depends only on the pod and its objects. */
     sp->volumes_stale = false;
     if (sync_plan_volumes(sp, &context, &volumes, &err) != TT_OK) {
-        say_stale(sp, &err);
+        log_refresh_failed(sp, &err);
         return;
     }
     struct work *work = work_new(sp);
@@ -144,7 +144,7 @@ void sync_clean(struct sync_pod *sp)
         return;
     }
     if (now_ms < sp->clean_retry_ms) {
-        sync_look_in(sp, sp->clean_retry_ms - now_ms);
+        sync_requeue(sp, sp->clean_retry_ms - now_ms);
         return;
     }
     struct work *work = work_new(sp);

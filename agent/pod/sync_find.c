@@ -29,8 +29,8 @@ int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
         return TT_FAIL(err, TT_ENOTFOUND, "pod %.*s/%.*s has no container %.*s on this node",
                        TT_STR_ARG(query->namespace), TT_STR_ARG(query->pod), TT_STR_ARG(container));
     }
-    struct rt_pod seen = sync_seen(sync, found);
-    const struct rt_container *instance = rt_pod_container(&seen, container, query->previous);
+    struct rt_pod observed = sync_observed(sync, found);
+    const struct rt_container *instance = rt_pod_container(&observed, container, query->previous);
     if (instance == NULL && query->previous) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "previous terminated container \"%.*s\" in pod \"%.*s\" not found",
@@ -48,10 +48,10 @@ int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
 }
 
 /* Gets the ID of the container's newest instance, which must be running. */
-static int find_container(const struct rt_pod *seen, const struct sync_target *target,
+static int find_container(const struct rt_pod *observed, const struct sync_target *target,
                           const char **ret_id, struct tt_err *err)
 {
-    const struct rt_container *instance = rt_pod_container(seen, target->container, 0);
+    const struct rt_container *instance = rt_pod_container(observed, target->container, 0);
     if (instance == NULL || instance->state != RT_RUNNING) {
         return TT_FAIL(err, TT_EBADREQUEST, "container %.*s of pod %.*s is not running",
                        TT_STR_ARG(target->container), TT_STR_ARG(target->pod));
@@ -60,13 +60,13 @@ static int find_container(const struct rt_pod *seen, const struct sync_target *t
     return TT_OK;
 }
 
-static int find_sandbox(const struct rt_pod *seen, const struct sync_target *target,
+static int find_sandbox(const struct rt_pod *observed, const struct sync_target *target,
                         const char **ret_id, struct tt_err *err)
 {
-    if (seen->sandbox_count == 0 || !seen->sandboxes[0].ready) {
+    if (observed->sandbox_count == 0 || !observed->sandboxes[0].ready) {
         return TT_FAIL(err, TT_EBADREQUEST, "pod %.*s is not running", TT_STR_ARG(target->pod));
     }
-    *ret_id = seen->sandboxes[0].id;
+    *ret_id = observed->sandboxes[0].id;
     return TT_OK;
 }
 
@@ -81,12 +81,12 @@ int sync_find_running(const struct sync *sync, const struct sync_target *target,
                        TT_STR_ARG(target->namespace), TT_STR_ARG(target->pod),
                        is_container ? " with a container " : "", TT_STR_ARG(target->container));
     }
-    const struct rt_pod seen = sync_seen(sync, found);
+    const struct rt_pod observed = sync_observed(sync, found);
     const char *id = NULL;
-    int r = is_container ? find_container(&seen, target, &id, err)
-                         : find_sandbox(&seen, target, &id, err);
+    int r = is_container ? find_container(&observed, target, &id, err)
+                         : find_sandbox(&observed, target, &id, err);
     if (r == TT_OK) {
-        const char *own = seen.sandbox_count > 0 ? seen.sandboxes[0].ip : "";
+        const char *own = observed.sandbox_count > 0 ? observed.sandboxes[0].ip : "";
         (void)snprintf(ret_running->id, sizeof ret_running->id, "%s", id);
         (void)snprintf(ret_running->address, sizeof ret_running->address, "%s",
                        found->pod->host_network ? sync->host_ip : own);

@@ -10,11 +10,11 @@
 
 enum { STATUS_MAX = 1 << 20, RETRY_MS = 1000, ARENA_CHUNK = 1 << 10, ARENA_MAX = 16 << 20 };
 
-static void report_done(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void report_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct sync_pod *sp = ctx;
     struct sync *sync = sp->sync;
-    (void)answer; /* the watch delivers the object */
+    (void)response; /* the watch delivers the object */
     sp->sending = false;
     sync->requests--;
     if (sync->closing) {
@@ -27,10 +27,10 @@ static void report_done(void *ctx, int status, struct tt_str answer, const struc
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
         tt_buf_reset(&sp->sent); /* forces a resend */
         sp->status_retry_ms = sync_mono_ms(sync) + RETRY_MS;
-        sync_look_in(sp, RETRY_MS);
+        sync_requeue(sp, RETRY_MS);
         return;
     }
-    sync_look_in(sp, 0);
+    sync_requeue(sp, 0);
 }
 
 static void remember(struct sync_pod *sp, struct tt_str status)
@@ -72,64 +72,64 @@ static bool send_status(struct sync_pod *sp, struct tt_str status)
     return true;
 }
 
-static void fill_known(const struct sync_pod *sp, struct status_container *known)
+static void fill_containers(const struct sync_pod *sp, struct status_container *containers)
 {
     for (size_t i = 0; i < sp->pod->container_count; i++) {
         const struct sync_slot *slot = &sp->containers[i];
         bool of_sandbox = slot->reason[0] == '\0' && sp->sandbox.reason[0] != '\0';
         const struct sync_slot *why = of_sandbox ? &sp->sandbox : slot;
-        known[i] = (struct status_container){.ready = slot->ready,
+        containers[i] = (struct status_container){.ready = slot->ready,
                                              .started = slot->started,
                                              .reason = why->reason[0] ? why->reason : NULL,
                                              .message = why->message};
     }
 }
 
-static uint64_t mix(uint64_t sum, uint64_t value)
+static uint64_t mix(uint64_t hash, uint64_t value)
 {
-    sum = (sum ^ value) * UINT64_C(0x9e3779b97f4a7c15);
-    return sum ^ sum >> 32;
+    hash = (hash ^ value) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ hash >> 32;
 }
 
-static uint64_t mix_text(uint64_t sum, const char *text)
+static uint64_t mix_text(uint64_t hash, const char *text)
 {
-    return mix(sum, tt_str_hash(tt_str_c(text)));
+    return mix(hash, tt_str_hash(tt_str_c(text)));
 }
 
-static uint64_t mix_slot(uint64_t sum, const struct sync_slot *slot)
+static uint64_t mix_slot(uint64_t hash, const struct sync_slot *slot)
 {
-    sum = mix(sum, (uint64_t)slot->ready << 1 | (uint64_t)slot->started);
-    return slot->reason[0] != '\0' ? mix_text(mix_text(sum, slot->reason), slot->message) : sum;
+    hash = mix(hash, (uint64_t)slot->ready << 1 | (uint64_t)slot->started);
+    return slot->reason[0] != '\0' ? mix_text(mix_text(hash, slot->reason), slot->message) : hash;
 }
 
 /* Hashes all inputs of the status. Generating a status takes thirty times as long, and most passes
  * find no change. */
-static uint64_t sum_of(const struct sync_pod *sp, const struct rt_pod *seen)
+static uint64_t hash_inputs(const struct sync_pod *sp, const struct rt_pod *observed)
 {
-    uint64_t sum = mix_slot(mix(1, sp->pod_changes), &sp->sandbox);
-    sum = mix_text(sum, sp->refused_reason);
+    uint64_t hash = mix_slot(mix(1, sp->pod_changes), &sp->sandbox);
+    hash = mix_text(hash, sp->rejected_reason);
     for (size_t i = 0; i < sp->pod->container_count; i++) {
-        sum = mix_slot(sum, &sp->containers[i]);
+        hash = mix_slot(hash, &sp->containers[i]);
     }
-    for (size_t i = 0; i < seen->sandbox_count; i++) {
-        const struct rt_sandbox *sandbox = &seen->sandboxes[i];
-        sum = mix(mix_text(mix_text(sum, sandbox->id), sandbox->ip), sandbox->ready);
+    for (size_t i = 0; i < observed->sandbox_count; i++) {
+        const struct rt_sandbox *sandbox = &observed->sandboxes[i];
+        hash = mix(mix_text(mix_text(hash, sandbox->id), sandbox->ip), sandbox->ready);
     }
-    for (size_t i = 0; i < seen->container_count; i++) {
-        const struct rt_container *container = &seen->containers[i];
-        sum = mix(mix_text(sum, container->id), (uint64_t)container->state);
-        sum = mix(mix(sum, (uint64_t)container->started_ms), (uint64_t)container->finished_ms);
-        sum = mix(mix_text(sum, container->reason), (uint64_t)container->exit_code);
-        sum = mix_text(sum, container->message);
+    for (size_t i = 0; i < observed->container_count; i++) {
+        const struct rt_container *container = &observed->containers[i];
+        hash = mix(mix_text(hash, container->id), (uint64_t)container->state);
+        hash = mix(mix(hash, (uint64_t)container->started_ms), (uint64_t)container->finished_ms);
+        hash = mix(mix_text(hash, container->reason), (uint64_t)container->exit_code);
+        hash = mix_text(hash, container->message);
     }
-    return sum != 0 ? sum : 1;
+    return hash != 0 ? hash : 1;
 }
 
 /* Reports whether the pod has a status to report and may send it now. */
-static bool may_report(const struct sync_pod *sp, const struct rt_pod *seen)
+static bool may_report(const struct sync_pod *sp, const struct rt_pod *observed)
 {
     const struct sync *sync = sp->sync;
-    bool nothing = seen->sandbox_count == 0 && seen->container_count == 0;
+    bool nothing = observed->sandbox_count == 0 && observed->container_count == 0;
     bool is_over = sp->pod->is_deleting || sp->pod->is_finished;
     return sync->config.client != NULL && !sp->sending && !sp->deleting &&
            sync_mono_ms(sync) >= sp->status_retry_ms && !(nothing && is_over);
@@ -138,41 +138,41 @@ static bool may_report(const struct sync_pod *sp, const struct rt_pod *seen)
 void sync_report(struct sync_pod *sp)
 {
     struct sync *sync = sp->sync;
-    const struct rt_pod seen = sync_seen(sync, sp);
-    struct status_container known[POD_CONTAINERS_MAX];
-    if (!may_report(sp, &seen)) {
+    const struct rt_pod observed = sync_observed(sync, sp);
+    struct status_container containers[POD_CONTAINERS_MAX];
+    if (!may_report(sp, &observed)) {
         return;
     }
-    uint64_t sum = sum_of(sp, &seen);
-    if (sum == sp->told && sp->sent.len > 0) {
+    uint64_t hash = hash_inputs(sp, &observed);
+    if (hash == sp->sent_hash && sp->sent.len > 0) {
         return;
     }
-    fill_known(sp, known);
+    fill_containers(sp, containers);
     TT_AUTO_BUF struct tt_buf status;
     tt_buf_init(&status, STATUS_MAX);
     const struct status_input input = {
         .pod = sp->pod,
-        .seen = seen,
-        .containers = known,
+        .observed = observed,
+        .containers = containers,
         .host_ip = sync->host_ip,
-        .refused_reason = sp->refused_reason[0] != '\0' ? sp->refused_reason : NULL,
-        .refused_message = sp->refused_message,
+        .rejected_reason = sp->rejected_reason[0] != '\0' ? sp->rejected_reason : NULL,
+        .rejected_message = sp->rejected_message,
         .previous = sp->previous != NULL ? sp->previous : sp->pod->status,
         .start_ms = sp->start_ms,
         .now_ms = sync_wall_ms(sync)};
     status_write(&input, &status);
-    bool is_told = tt_str_eq(tt_buf_view(&status), tt_buf_view(&sp->sent));
-    if (tt_buf_ok(&status) && !is_told) {
-        is_told = send_status(sp, tt_buf_view(&status));
+    bool is_sent = tt_str_eq(tt_buf_view(&status), tt_buf_view(&sp->sent));
+    if (tt_buf_ok(&status) && !is_sent) {
+        is_sent = send_status(sp, tt_buf_view(&status));
     }
-    sp->told = is_told ? sum : 0;
+    sp->sent_hash = is_sent ? hash : 0;
 }
 
-static void delete_done(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void delete_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct sync_pod *sp = ctx;
     struct sync *sync = sp->sync;
-    (void)answer; /* the watch reports the deletion */
+    (void)response; /* the watch reports the deletion */
     sp->deleting = false;
     sync->requests--;
     if (sync->closing) {
@@ -186,7 +186,7 @@ static void delete_done(void *ctx, int status, struct tt_str answer, const struc
                TT_F_C("name", sp->pod ? sp->pod->name : sp->uid), TT_F_ERR(err));
     }
     sp->status_retry_ms = sync_mono_ms(sync) + RETRY_MS;
-    sync_look_in(sp, RETRY_MS);
+    sync_requeue(sp, RETRY_MS);
 }
 
 void sync_delete_object(struct sync_pod *sp)

@@ -59,15 +59,15 @@ static void reopened(struct rt_call *call, const struct tt_err *err)
 static void renamed(struct files_job *job, const struct tt_err *err)
 {
     struct rotation *rotation = job->ctx;
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     if (err != NULL) {
         TT_LOG(TT_LOG_WARN, "sync", "failed to rotate a container log", TT_F_ERR(err));
     }
     rotation->call = (struct rt_call){
         .verb = RT_REOPEN_LOG, .id = rotation->id, .done = reopened, .ctx = rotation};
     if (!rotation->is_renamed ||
-        rt_start(rotation->sync->config.driver, &rotation->call, &own) != TT_OK) {
+        rt_start(rotation->sync->config.driver, &rotation->call, &local_err) != TT_OK) {
         rotation_free(rotation);
     }
 }

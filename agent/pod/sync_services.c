@@ -3,36 +3,36 @@
 #include "agent/pod/sync_internal.h"
 #include "base/cidr.h"
 
-bool sync_ask_services(const struct sync_pod *sp, const struct pod *pod,
-                       struct network_question *question,
-                       void (*done)(struct network_question *question))
+bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
+                       struct network_request *request,
+                       void (*done)(struct network_request *request))
 {
     const struct sync_config *config = &sp->sync->config;
-    bool is_told = !yyjson_is_false(yyjson_obj_get(pod->spec, "enableServiceLinks"));
+    bool has_service_links = !yyjson_is_false(yyjson_obj_get(pod->spec, "enableServiceLinks"));
     if (config->network == NULL) {
         return false;
     }
-    *question = (struct network_question){
-        .loop = config->loop, .done = done, .namespace = is_told ? pod->namespace : ""};
-    network_ask(config->network, question);
+    *request = (struct network_request){
+        .loop = config->loop, .done = done, .namespace = has_service_links ? pod->namespace : ""};
+    network_get_env(config->network, request);
     return true;
 }
 
-int sync_services_told(const struct sync_pod *sp, const struct network_question *question,
+int sync_check_services(const struct sync_pod *sp, const struct network_request *request,
                        struct tt_err *err)
 {
     if (sp->sync->closing) {
         return TT_FAIL(err, TT_ECANCELED, "the agent is stopping");
     }
-    if (!question->is_complete && !sp->is_cached) {
+    if (!request->is_complete && !sp->is_cached) {
         return TT_FAIL(err, TT_EBUSY, "services have not been synced yet");
     }
     return TT_OK; /* cached pods start with the last known state */
 }
 
-bool sync_ask_left(const struct sync_pod *sp, const struct pod *pod,
-                   struct network_question *question,
-                   void (*done)(struct network_question *question))
+bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
+                   struct network_request *request,
+                   void (*done)(struct network_request *request))
 {
     const struct sync_config *config = &sp->sync->config;
     uint32_t address = 0;
@@ -40,7 +40,7 @@ bool sync_ask_left(const struct sync_pod *sp, const struct pod *pod,
         !tt_ipv4_parse(tt_str_c(sync_env_context(sp).pod_ip), &address)) {
         return false;
     }
-    *question = (struct network_question){.loop = config->loop, .done = done, .address = address};
-    network_ask_left(config->network, question);
+    *request = (struct network_request){.loop = config->loop, .done = done, .address = address};
+    network_wait_drained(config->network, request);
     return true;
 }

@@ -7,7 +7,7 @@
 
 #include "agent/pod/sync_internal.h"
 
-enum { UNKNOWN_RETRY_MS = 1000, UNKNOWN_TOLD_MS = 5000 };
+enum { UNKNOWN_RETRY_MS = 1000, UNKNOWN_REPORT_MS = 5000 };
 
 static uint64_t retry_delay_ms(uint32_t fails)
 {
@@ -20,16 +20,16 @@ static uint64_t retry_delay_ms(uint32_t fails)
 
 static bool is_late(const struct sync_slot *slot, uint64_t mono_ms)
 {
-    return slot->early_ms != 0 && mono_ms - slot->early_ms >= UNKNOWN_TOLD_MS;
+    return slot->waiting_ms != 0 && mono_ms - slot->waiting_ms >= UNKNOWN_REPORT_MS;
 }
 
-bool sync_slot_is_news(const struct sync_slot *slot, const struct tt_err *err, uint64_t mono_ms)
+bool sync_slot_needs_event(const struct sync_slot *slot, const struct tt_err *err, uint64_t mono_ms)
 {
     return err->code == TT_EBUSY ? is_late(slot, mono_ms) && slot->reason[0] == '\0'
                                  : err->code != TT_ECANCELED && err->code != TT_EEXISTS;
 }
 
-static void keep_reason(struct sync_slot *slot, const char *reason, const struct tt_err *err)
+static void set_reason(struct sync_slot *slot, const char *reason, const struct tt_err *err)
 {
     (void)snprintf(slot->reason, sizeof slot->reason, "%s", reason);
     (void)tt_err_format(err, slot->message, sizeof slot->message); /* truncation is acceptable */
@@ -38,28 +38,28 @@ static void keep_reason(struct sync_slot *slot, const char *reason, const struct
 uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct tt_err *err,
                         uint64_t mono_ms)
 {
-    slot->is_early = err->code == TT_EBUSY;
-    if (slot->is_early) {
+    slot->is_waiting = err->code == TT_EBUSY;
+    if (slot->is_waiting) {
         if (is_late(slot, mono_ms)) {
-            keep_reason(slot, reason, err);
+            set_reason(slot, reason, err);
         }
-        slot->early_ms = slot->early_ms != 0 ? slot->early_ms : mono_ms;
+        slot->waiting_ms = slot->waiting_ms != 0 ? slot->waiting_ms : mono_ms;
         return UNKNOWN_RETRY_MS;
     }
-    slot->early_ms = 0;
+    slot->waiting_ms = 0;
     if (err->code == TT_EEXISTS) {
         return UNKNOWN_RETRY_MS;
     }
     slot->fails++;
-    slot->is_hopeless = err->code == TT_ETOOLARGE;
-    keep_reason(slot, reason, err);
+    slot->is_permanent = err->code == TT_ETOOLARGE;
+    set_reason(slot, reason, err);
     return retry_delay_ms(slot->fails);
 }
 
 void sync_slot_succeed(struct sync_slot *slot)
 {
     slot->fails = 0;
-    slot->early_ms = 0;
+    slot->waiting_ms = 0;
     slot->retry_ms = 0;
     slot->reason[0] = '\0';
     slot->message[0] = '\0';

@@ -42,13 +42,13 @@ struct step {
     struct files_job job;                  /* file work between calls */
     struct volumes *volumes;               /* owned; input of the job */
     struct mount_parts parts;              /* PLAN_START: also created by the job */
-    struct network_question services;      /* PLAN_START: the Service variables; PLAN_STOP: the wait for draining */
+    struct network_request services;      /* PLAN_START: the Service variables; PLAN_STOP: the wait for draining */
     struct hook hook;                      /* PLAN_START, PLAN_STOP */
     struct tt_list hook_link;              /* in sync->hooks while it runs */
     uint64_t began_ms;                     /* monotonic start of preStop or draining */
     uint64_t object_changes;               /* sp->object_changes at the start */
     bool is_heavy;                         /* counted in sync->heavy_steps */
-    bool is_let_go;         /* slot released; the hook's result is ignored */
+    bool is_detached;         /* slot released; the hook's result is ignored */
     struct tt_arena *arena; /* owned; holds the environment and mounts */
 };
 
@@ -77,19 +77,19 @@ static void log_step(const struct step *step, enum tt_log_level level, const cha
     }
 }
 
-static void leave_heavy(struct step *step)
+static void release_heavy(struct step *step)
 {
     struct sync *sync = step->sp->sync;
     if (step->is_heavy) {
         TT_ASSERT(sync->heavy_steps > 0);
         step->is_heavy = false;
         sync->heavy_steps--;
-        sync_look_at_all(sync); /* another heavy step may start */
+        sync_requeue_all(sync); /* another heavy step may start */
     }
 }
 
 /* Releases the slot, which becomes free once a snapshot reflects this step's work. */
-static void leave_slot(struct step *step)
+static void release_slot(struct step *step)
 {
     struct sync_slot *slot = slot_of(step);
     slot->running = false;
@@ -101,9 +101,9 @@ static void step_free(struct step *step)
 {
     struct sync_pod *sp = step->sp;
     struct sync *sync = sp->sync;
-    leave_heavy(step);
-    if (!step->is_let_go) {
-        leave_slot(step);
+    release_heavy(step);
+    if (!step->is_detached) {
+        release_slot(step);
     }
     sp->steps--;
     sync->steps--;
@@ -115,8 +115,8 @@ static void step_free(struct step *step)
     if (sync->closing) {
         sync_free_when_done(sync);
     } else {
-        sync_want_list(sync);
-        sync_look_in(sp, 0);
+        sync_request_list(sync);
+        sync_requeue(sp, 0);
     }
 }
 
@@ -125,11 +125,11 @@ static void step_failed(struct step *step, const char *reason, const struct tt_e
     struct sync *sync = step->sp->sync;
     struct sync_slot *slot = slot_of(step);
     uint64_t delay_ms = sync_slot_fail(slot, reason, err, sync_mono_ms(sync));
-    if (slot->is_early && step->object_changes != step->sp->object_changes) {
+    if (slot->is_waiting && step->object_changes != step->sp->object_changes) {
         delay_ms = 0; /* the dependency may have arrived meanwhile */
     }
     if (err->code != TT_ECANCELED) {
-        log_step(step, slot->is_early ? TT_LOG_DEBUG : TT_LOG_WARN, "pod step failed", err);
+        log_step(step, slot->is_waiting ? TT_LOG_DEBUG : TT_LOG_WARN, "pod step failed", err);
     }
     slot->retry_ms = sync_wall_ms(sync) + delay_ms;
     step_free(step);
@@ -158,19 +158,19 @@ static void start_call(struct step *step, const char *reason)
 
 /* ---- Events ---- */
 
-static struct events_about about(const struct step *step)
+static struct events_subject subject_of(const struct step *step)
 {
-    return (struct events_about){step->pod, step->action.index};
+    return (struct events_subject){step->pod, step->action.index};
 }
 
 /* Records a Warning Event, unless the failure is a brief wait or caused by shutdown. */
-static void tell_failure(const struct step *step, const char *reason, const char *what,
+static void record_failure(const struct step *step, const char *reason, const char *what,
                          const struct tt_err *err)
 {
     char text[512];
-    if (sync_slot_is_news(slot_of(step), err, sync_mono_ms(step->sp->sync))) {
+    if (sync_slot_needs_event(slot_of(step), err, sync_mono_ms(step->sp->sync))) {
         (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
-        events_pod(step->sp->sync->config.events, about(step), EVENTS_WARNING, reason, "%s%s", what,
+        events_pod(step->sp->sync->config.events, subject_of(step), EVENTS_WARNING, reason, "%s%s", what,
                    text);
     }
 }
@@ -180,25 +180,25 @@ static const char *container_name(const struct step *step)
     return step->pod->containers[step->action.index].name;
 }
 
-static void tell_image(const struct step *step, const struct rt_call *call,
+static void record_image(const struct step *step, const struct rt_call *call,
                        const struct tt_err *err)
 {
     struct events *events = step->sp->sync->config.events;
     if (err == NULL) {
-        events_pod(events, about(step), EVENTS_NORMAL, "Pulled",
+        events_pod(events, subject_of(step), EVENTS_NORMAL, "Pulled",
                    call->pulled ? "Successfully pulled image \"%s\""
                                 : "Container image \"%s\" already present on machine",
                    call->image);
     } else if (call->policy == RT_IMAGE_NEVER) {
-        tell_failure(step, "ErrImageNeverPull", "", err);
+        record_failure(step, "ErrImageNeverPull", "", err);
     } else {
         char what[320];
         (void)snprintf(what, sizeof what, "Failed to pull image \"%.256s\": ", call->image);
-        tell_failure(step, "Failed", what, err);
+        record_failure(step, "Failed", what, err);
     }
 }
 
-static void tell_stop(const struct step *step)
+static void record_stop(const struct step *step)
 {
     struct events *events = step->sp->sync->config.events;
     size_t index = step->action.index;
@@ -207,7 +207,7 @@ static void tell_stop(const struct step *step)
     }
     const struct sync_slot *slot = &step->sp->containers[index];
     bool is_unhealthy = !step->pod->is_deleting && strcmp(slot->unhealthy_id, step->id) == 0;
-    events_pod(events, about(step), EVENTS_NORMAL, "Killing",
+    events_pod(events, subject_of(step), EVENTS_NORMAL, "Killing",
                is_unhealthy ? "Container %s failed its probe, will be restarted"
                             : "Stopping container %s",
                container_name(step));
@@ -234,17 +234,17 @@ static void run_job(struct step *step, int (*work)(struct files_job *job, struct
 /* ---- hooks ---- */
 
 /* Prepares step->hook. Returns false if the container has no such hook. */
-static bool fill_hook(struct step *step, const char *moment,
+static bool fill_hook(struct step *step, const char *hook_name,
                       void (*done)(struct hook *hook, const struct tt_err *err))
 {
     const struct pod *pod = step->pod;
     struct sync *sync = step->sp->sync;
     size_t index = step->action.index;
     yyjson_val *action =
-        pod != NULL && index < pod->container_count ? hook_find(pod, index, moment) : NULL;
+        pod != NULL && index < pod->container_count ? hook_find(pod, index, hook_name) : NULL;
     step->hook = (struct hook){.driver = sync->config.driver,
                                .loop = sync->config.loop,
-                               .about = {.pod = pod, .index = index},
+                               .subject = {.pod = pod, .index = index},
                                .id = step->id,
                                .action = action,
                                .done = done,
@@ -258,7 +258,7 @@ static void start_hook(struct step *step, const char *reason)
     struct env_context context = sync_env_context(sp);
     struct tt_err err;
     tt_err_init(&err);
-    step->hook.about.own_ip = step->pod->host_network ? context.host_ip : context.pod_ip;
+    step->hook.subject.pod_ip = step->pod->host_network ? context.host_ip : context.pod_ip;
     tt_list_push_back(&sp->sync->hooks, &step->hook_link);
     if (hook_start(&step->hook, &err) != TT_OK) {
         tt_list_remove(&step->hook_link);
@@ -276,19 +276,19 @@ void sync_hooks_cancel(struct sync *sync)
 }
 
 /* Reports whether shutdown interrupted the hook. The next agent runs it again. */
-static bool is_cut_short(const struct step *step, const struct tt_err *err)
+static bool is_interrupted(const struct step *step, const struct tt_err *err)
 {
     return step->sp->sync->closing && err != NULL && err->code == TT_ECANCELED;
 }
 
-static void hook_less_stopped(struct rt_call *call, const struct tt_err *err)
+static void stopped_after_hook(struct rt_call *call, const struct tt_err *err)
 {
     struct step *step = call->ctx;
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     (void)err; /* it has exited, or the next plan stops it */
-    (void)TT_FAIL(&own, TT_EBADREQUEST, "the postStart hook failed");
-    step_failed(step, "PostStartHookError", &own);
+    (void)TT_FAIL(&local_err, TT_EBADREQUEST, "the postStart hook failed");
+    step_failed(step, "PostStartHookError", &local_err);
 }
 
 /* Finishes the start. As in Kubernetes, a container whose postStart hook failed is stopped and then
@@ -297,7 +297,7 @@ static void post_start_done(struct hook *hook, const struct tt_err *err)
 {
     struct step *step = hook->ctx;
     tt_list_remove(&step->hook_link);
-    if (step->is_let_go || is_cut_short(step, err)) {
+    if (step->is_detached || is_interrupted(step, err)) {
         step_free(step); /* leave the container as it is */
         return;
     }
@@ -307,11 +307,11 @@ static void post_start_done(struct hook *hook, const struct tt_err *err)
         step_succeeded(step);
         return;
     }
-    tell_failure(step, "FailedPostStartHook", "", err);
+    record_failure(step, "FailedPostStartHook", "", err);
     step->call = (struct rt_call){.verb = RT_STOP,
                                   .id = step->id,
                                   .grace_s = step->pod->grace_s,
-                                  .done = hook_less_stopped,
+                                  .done = stopped_after_hook,
                                   .ctx = step};
     start_call(step, "PostStartHookError");
 }
@@ -331,12 +331,12 @@ static void pre_stop_done(struct hook *hook, const struct tt_err *err)
 {
     struct step *step = hook->ctx;
     tt_list_remove(&step->hook_link);
-    if (is_cut_short(step, err)) {
+    if (is_interrupted(step, err)) {
         end_failed(step, err);
         return;
     }
     if (err != NULL) {
-        tell_failure(step, "FailedPreStopHook", "", err); /* the stop proceeds anyway */
+        record_failure(step, "FailedPreStopHook", "", err); /* the stop proceeds anyway */
     }
     step->call = (struct rt_call){.verb = RT_STOP,
                                   .id = step->id,
@@ -369,7 +369,7 @@ static void run_post_start(struct step *step)
     }
     step->hook.timeout_ms = POST_START_MS + hook_sleep_ms(step->hook.action);
     slot_of(step)->hook = step;
-    leave_heavy(step);
+    release_heavy(step);
     start_hook(step, "PostStartHookError");
 }
 
@@ -377,42 +377,42 @@ static void container_started(struct rt_call *call, const struct tt_err *err)
 {
     struct step *step = call->ctx;
     struct events *events = step->sp->sync->config.events;
-    bool made = call->new_id[0] != '\0';
-    if (made) {
-        events_pod(events, about(step), EVENTS_NORMAL, "Created", "Created container: %s",
+    bool created = call->new_id[0] != '\0';
+    if (created) {
+        events_pod(events, subject_of(step), EVENTS_NORMAL, "Created", "Created container: %s",
                    container_name(step));
     }
     if (err != NULL) {
-        tell_failure(step, "Failed", "Error: ", err);
-        step_failed(step, made ? "RunContainerError" : "CreateContainerError", err);
+        record_failure(step, "Failed", "Error: ", err);
+        step_failed(step, created ? "RunContainerError" : "CreateContainerError", err);
     } else {
-        events_pod(events, about(step), EVENTS_NORMAL, "Started", "Started container %s",
+        events_pod(events, subject_of(step), EVENTS_NORMAL, "Started", "Started container %s",
                    container_name(step));
         (void)snprintf(step->id, sizeof step->id, "%s", call->new_id);
         run_post_start(step);
     }
 }
 
-void sync_let_hooks_go(struct sync_pod *sp)
+void sync_detach_hooks(struct sync_pod *sp)
 {
     for (size_t i = 0; i < sp->container_count; i++) {
         struct step *step = sp->containers[i].hook;
         if (step != NULL) {
-            leave_slot(step);
-            step->is_let_go = true;
+            release_slot(step);
+            step->is_detached = true;
             hook_cancel(&step->hook); /* a sleep hook would pin the entry */
-            sync_want_list(sp->sync);
+            sync_request_list(sp->sync);
         }
     }
 }
 
 static void config_failed(struct step *step, const struct tt_err *err)
 {
-    tell_failure(step, "Failed", "Error: ", err);
+    record_failure(step, "Failed", "Error: ", err);
     step_failed(step, SYNC_REASON_CONFIG, err);
 }
 
-static void files_there(struct files_job *job, const struct tt_err *err)
+static void files_ready(struct files_job *job, const struct tt_err *err)
 {
     struct step *step = job->ctx;
     if (err != NULL) {
@@ -437,8 +437,8 @@ static int find_target(struct step *step, struct tt_err *err)
     if (!container->is_ephemeral || target.len == 0) {
         return TT_OK;
     }
-    const struct rt_pod seen = sync_seen(step->sp->sync, step->sp);
-    const struct rt_container *instance = rt_pod_container(&seen, target, 0);
+    const struct rt_pod observed = sync_observed(step->sp->sync, step->sp);
+    const struct rt_container *instance = rt_pod_container(&observed, target, 0);
     if (instance == NULL || instance->state != RT_RUNNING) {
         return TT_FAIL(err, TT_EBADREQUEST, "targetContainerName: container %.*s is not running",
                        TT_STR_ARG(target));
@@ -485,33 +485,33 @@ static void start_container(struct step *step)
         config_failed(step, &err);
         return;
     }
-    run_job(step, apply_volumes, files_there);
+    run_job(step, apply_volumes, files_ready);
 }
 
-static void services_told(struct network_question *question)
+static void services_ready(struct network_request *request)
 {
-    struct step *step = TT_CONTAINER_OF(question, struct step, services);
+    struct step *step = TT_CONTAINER_OF(request, struct step, services);
     struct tt_err err;
     tt_err_init(&err);
-    if (sync_services_told(step->sp, question, &err) != TT_OK) {
+    if (sync_check_services(step->sp, request, &err) != TT_OK) {
         config_failed(step, &err);
         return;
     }
-    if (question->left_out > 0) {
-        events_pod(step->sp->sync->config.events, about(step), EVENTS_WARNING, "ServicesLeftOut",
+    if (request->omitted > 0) {
+        events_pod(step->sp->sync->config.events, subject_of(step), EVENTS_WARNING, "ServicesLeftOut",
                    "Omitted the environment variables of %zu services from container %s; use their DNS names",
-                   question->left_out, container_name(step));
+                   request->omitted, container_name(step));
     }
     start_container(step);
 }
 
-static void image_there(struct rt_call *call, const struct tt_err *err)
+static void image_ready(struct rt_call *call, const struct tt_err *err)
 {
     struct step *step = call->ctx;
-    tell_image(step, call, err);
+    record_image(step, call, err);
     if (err == NULL && !step->sp->sync->closing) {
         step->image = call->found;
-        if (!sync_ask_services(step->sp, step->pod, &step->services, services_told)) {
+        if (!sync_get_services(step->sp, step->pod, &step->services, services_ready)) {
             start_container(step);
         }
         return;
@@ -545,7 +545,7 @@ static void begin_start(struct step *step)
                                   .auth = auth,
                                   .image = container->image,
                                   .policy = pull_policy(container),
-                                  .done = image_there,
+                                  .done = image_ready,
                                   .ctx = step};
     start_call(step, "ErrImagePull");
 }
@@ -556,7 +556,7 @@ static void prepared(struct rt_call *call, const struct tt_err *err)
 {
     struct step *step = call->ctx;
     if (err != NULL) {
-        tell_failure(step, "FailedCreatePodSandBox", "Failed to create pod sandbox: ", err);
+        record_failure(step, "FailedCreatePodSandBox", "Failed to create pod sandbox: ", err);
         step_failed(step, "CreatePodSandboxError", err);
     } else {
         step_succeeded(step);
@@ -565,11 +565,11 @@ static void prepared(struct rt_call *call, const struct tt_err *err)
 
 static void mount_failed(struct step *step, const struct tt_err *err)
 {
-    tell_failure(step, "FailedMount", "MountVolume.SetUp failed for ", err);
+    record_failure(step, "FailedMount", "MountVolume.SetUp failed for ", err);
     step_failed(step, SYNC_REASON_MOUNT, err);
 }
 
-static void volumes_there(struct files_job *job, const struct tt_err *err)
+static void volumes_ready(struct files_job *job, const struct tt_err *err)
 {
     struct step *step = job->ctx;
     if (err != NULL) {
@@ -589,7 +589,7 @@ static void begin_prepare(struct step *step)
     const char *handler = "";
     if (guards_pod(&guards, step->pod, &err) != TT_OK ||
         ref_handler(&context.refs, step->pod, step->arena, &handler, &err) != TT_OK) {
-        tell_failure(step, "Failed", "Error: ", &err);
+        record_failure(step, "Failed", "Error: ", &err);
         step_failed(step, SYNC_REASON_CONFIG, &err);
         return;
     }
@@ -610,7 +610,7 @@ static void begin_prepare(struct step *step)
                                   .handler = handler,
                                   .done = prepared,
                                   .ctx = step};
-    run_job(step, apply_volumes, volumes_there);
+    run_job(step, apply_volumes, volumes_ready);
 }
 
 /* ---- stop and remove ---- */
@@ -663,21 +663,21 @@ static void log_removed(struct files_job *job, const struct tt_err *err)
     start_call(step, "RuntimeError");
 }
 
-static void left_alone(struct network_question *question)
+static void drained(struct network_request *request)
 {
-    struct step *step = TT_CONTAINER_OF(question, struct step, services);
+    struct step *step = TT_CONTAINER_OF(request, struct step, services);
     step->call.grace_s = grace_left_s(step);
     start_call(step, "RuntimeError");
 }
 
 /* Delays the stop until Services no longer route to the pod, since most applications refuse
  * connections after SIGTERM. Returns false if it does not wait. */
-static bool wait_to_be_left(struct step *step)
+static bool wait_for_drain(struct step *step)
 {
     const struct pod *pod = step->pod;
-    bool has_time = pod != NULL && pod->is_deleting && step->action.grace_s > NETWORK_LEFT_S;
+    bool has_time = pod != NULL && pod->is_deleting && step->action.grace_s > NETWORK_DRAIN_S;
     step->began_ms = sync_mono_ms(step->sp->sync);
-    return has_time && sync_ask_left(step->sp, pod, &step->services, left_alone);
+    return has_time && sync_wait_drained(step->sp, pod, &step->services, drained);
 }
 
 static void begin_simple(struct step *step, enum rt_verb verb)
@@ -689,8 +689,8 @@ static void begin_simple(struct step *step, enum rt_verb verb)
                                   .done = simple_done,
                                   .ctx = step};
     if (verb == RT_STOP) {
-        tell_stop(step);
-        if (run_pre_stop(step) || wait_to_be_left(step)) {
+        record_stop(step);
+        if (run_pre_stop(step) || wait_for_drain(step)) {
             return; /* the step continues in their callbacks */
         }
     }
@@ -749,11 +749,11 @@ void sync_step(struct sync_pod *sp, const struct plan_action *action)
     const struct sync_slot *slot =
         index != SIZE_MAX && index < sp->container_count ? &sp->containers[index] : &sp->sandbox;
     bool full = is_heavy(action->verb) &&
-                (sp->sync->heavy_steps >= SYNC_HEAVY_MAX || sync_is_tired(sp->sync));
+                (sp->sync->heavy_steps >= SYNC_HEAVY_MAX || sync_is_over_budget(sp->sync));
     bool is_start = action->verb == PLAN_PREPARE || action->verb == PLAN_START;
     uint64_t now_ms = sync_mono_ms(sp->sync);
     if (!is_start && now_ms < slot->end_retry_ms) {
-        sync_look_in(sp, slot->end_retry_ms - now_ms);
+        sync_requeue(sp, slot->end_retry_ms - now_ms);
         return;
     }
     if (full || sp->sync->closing || slot->running) {

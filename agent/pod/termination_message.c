@@ -12,14 +12,14 @@
 enum { FILE_SIZE_MAX = 4096, LOG_TEXT_MAX = 2048, LOG_LINES_MAX = 80, LOG_READ_MAX = 32 << 10 };
 
 /* Reads the tail of a regular file, starting no earlier than `from`. Returns -1 on error. */
-static ssize_t read_end(int fd, char *out, size_t out_size, int64_t from)
+static ssize_t read_tail(int fd, char *out, size_t out_size, int64_t from)
 {
     struct stat st;
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || from < 0) {
         return -1;
     }
-    int64_t room = (int64_t)out_size;
-    return pread(fd, out, out_size, st.st_size - from > room ? st.st_size - room : from);
+    int64_t capacity = (int64_t)out_size;
+    return pread(fd, out, out_size, st.st_size - from > capacity ? st.st_size - capacity : from);
 }
 
 static int open_file(const char *path)
@@ -27,7 +27,7 @@ static int open_file(const char *path)
     return open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 }
 
-static char *valid(struct tt_str text)
+static char *sanitize(struct tt_str text)
 {
     TT_AUTO_BUF struct tt_buf out;
     tt_buf_init(&out, 3 * FILE_SIZE_MAX);
@@ -40,24 +40,24 @@ static char *valid(struct tt_str text)
     return out.len > 0 ? tt_buf_take(&out, &ignored) : NULL;
 }
 
-static char *of_file(const char *path)
+static char *read_from_file(const char *path)
 {
     char text[FILE_SIZE_MAX];
     int fd = open_file(path);
-    ssize_t size = fd >= 0 ? read_end(fd, text, sizeof text, 0) : -1;
+    ssize_t size = fd >= 0 ? read_tail(fd, text, sizeof text, 0) : -1;
     if (fd >= 0) {
         (void)close(fd); /* read-only */
     }
-    return size > 0 ? valid(tt_str(text, (size_t)size)) : NULL;
+    return size > 0 ? sanitize(tt_str(text, (size_t)size)) : NULL;
 }
 
-static char *of_log(const char *path)
+static char *read_from_log(const char *path)
 {
     TT_AUTO_BUF struct tt_buf out = {0};
     TT_AUTO_FREE char *records = tt_xmalloc(LOG_READ_MAX);
     int fd = open_file(path);
     ssize_t size =
-        fd >= 0 ? read_end(fd, records, LOG_READ_MAX, log_tail_offset(fd, LOG_LINES_MAX)) : -1;
+        fd >= 0 ? read_tail(fd, records, LOG_READ_MAX, log_tail_offset(fd, LOG_LINES_MAX)) : -1;
     if (fd >= 0) {
         (void)close(fd); /* read-only */
     }
@@ -71,11 +71,11 @@ static char *of_log(const char *path)
     tt_buf_init(&out, LOG_READ_MAX);
     log_filter_run(&filter, &input, LOG_READ_MAX, &out);
     struct tt_str text = tt_buf_view(&out);
-    return valid(tt_str_skip(text, text.len > LOG_TEXT_MAX ? text.len - LOG_TEXT_MAX : 0));
+    return sanitize(tt_str_skip(text, text.len > LOG_TEXT_MAX ? text.len - LOG_TEXT_MAX : 0));
 }
 
-char *last_words(const char *file, const char *log)
+char *termination_message_read(const char *file, const char *log)
 {
-    char *text = file != NULL ? of_file(file) : NULL;
-    return text == NULL && log != NULL ? of_log(log) : text;
+    char *text = file != NULL ? read_from_file(file) : NULL;
+    return text == NULL && log != NULL ? read_from_log(log) : text;
 }

@@ -11,6 +11,6 @@
 
 /* Returns the message in `file` as valid UTF-8 of at most 4 KiB, or NULL if there is none. Falls
  * back to the end of `log` if the file is empty and `log` is not NULL. */
-char *last_words(const char *file, const char *log);
+char *termination_message_read(const char *file, const char *log);
 
 #endif

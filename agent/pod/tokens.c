@@ -16,7 +16,7 @@ enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 256 << 10,
     RETRY_MS = 5000,
-    KEEP_MS_MAX = 24 * 3600 * 1000, /* renewed at least daily */
+    RENEW_MS_MAX = 24 * 3600 * 1000, /* renewed at least daily */
 };
 static const struct tt_api_resource accounts = {"", "v1", "serviceaccounts"};
 
@@ -31,12 +31,12 @@ struct entry {
     char *uid;
     char *account;         /* ServiceAccount name */
     char *audience;        /* "" = the API server */
-    int64_t life_s;        /* requested lifetime */
+    int64_t expiration_s;        /* requested lifetime */
     struct tt_secret *token; /* owned; NULL = none yet */
     struct tt_err failure;   /* last error; code 0 if there is none */
-    bool is_refused;         /* rejected by the server, not a transient error */
+    bool is_rejected;         /* rejected by the server, not a transient error */
     uint64_t due_ms;         /* monotonic time of the next request */
-    bool is_asking;          /* a request is in flight */
+    bool is_requesting;          /* a request is in flight */
     bool is_dropped;         /* removed from the map; freed by the response */
 };
 
@@ -61,41 +61,41 @@ static void entry_free(struct entry *entry)
 
 /* ---- requests ---- */
 
-static void take_answer(struct entry *entry, struct tt_str answer, struct tt_err *err)
+static void store_token(struct entry *entry, struct tt_str response, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_doc *doc = NULL;
     tt_arena_hold_secret(arena);
-    if (tt_json_read(arena, answer, &doc, err) != TT_OK) {
+    if (tt_json_read(arena, response, &doc, err) != TT_OK) {
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
     struct tt_str token = tt_json_get_str(root, "status.token");
-    int64_t life_s = tt_json_get_i64(root, "spec.expirationSeconds", 0);
-    if (token.len == 0 || life_s <= 0) {
+    int64_t expiration_s = tt_json_get_i64(root, "spec.expirationSeconds", 0);
+    if (token.len == 0 || expiration_s <= 0) {
         (void)TT_FAIL(err, TT_ECORRUPT, "the server's response contains no token");
         return;
     }
-    uint64_t keep_ms = (uint64_t)life_s * 800; /* 80%, in ms */
+    uint64_t renew_ms = (uint64_t)expiration_s * 800; /* 80%, in ms */
     tt_secret_free(entry->token);
     entry->token = tt_secret_new(token);
     entry->due_ms =
-        tt_clock_ms(entry->tokens->config.clock) + (keep_ms < KEEP_MS_MAX ? keep_ms : KEEP_MS_MAX);
+        tt_clock_ms(entry->tokens->config.clock) + (renew_ms < RENEW_MS_MAX ? renew_ms : RENEW_MS_MAX);
 }
 
-static void answered(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void request_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct entry *entry = ctx;
     struct tokens *tokens = entry->tokens;
     struct tt_err failure;
     tt_err_init(&failure);
-    entry->is_asking = false;
+    entry->is_requesting = false;
     if (entry->is_dropped) {
         entry_free(entry);
         return;
     }
     if (err == NULL) {
-        take_answer(entry, answer, &failure);
+        store_token(entry, response, &failure);
     } else {
         failure = *err;
     }
@@ -109,7 +109,7 @@ static void answered(void *ctx, int status, struct tt_str answer, const struct t
                TT_F_ERR(&failure));
     }
     entry->failure = failure;
-    entry->is_refused = status >= 400 && status < 500 && status != 401 && status != 429;
+    entry->is_rejected = status >= 400 && status < 500 && status != 401 && status != 429;
     tokens->config.changed(tokens->config.ctx, tt_str_c(entry->uid));
 }
 
@@ -130,7 +130,7 @@ static void write_body(const struct entry *entry, struct tt_buf *buf)
         tt_json_c(&w, NULL, entry->audience);
         tt_json_array_end(&w);
     }
-    tt_json_i64(&w, "expirationSeconds", entry->life_s);
+    tt_json_i64(&w, "expirationSeconds", entry->expiration_s);
     tt_json_object(&w, "boundObjectRef");
     tt_json_c(&w, "kind", "Pod");
     tt_json_c(&w, "apiVersion", "v1");
@@ -141,7 +141,7 @@ static void write_body(const struct entry *entry, struct tt_buf *buf)
     tt_json_object_end(&w);
 }
 
-static void ask(struct entry *entry)
+static void request_token(struct entry *entry)
 {
     const struct tokens_config *config = &entry->tokens->config;
     TT_AUTO_BUF struct tt_buf body;
@@ -153,19 +153,19 @@ static void ask(struct entry *entry)
                                     .name = tt_str_c(entry->account),
                                     .subresource = TT_STR("token"),
                                     .body = tt_buf_view(&body),
-                                    .done = answered,
+                                    .done = request_done,
                                     .ctx = entry};
     tt_err_init(&entry->failure);
-    entry->is_refused = false;
+    entry->is_rejected = false;
     int r = tt_buf_ok(&body) ? config->send(config->client, &request, &entry->failure)
                              : TT_FAIL(&entry->failure, TT_EBADREQUEST, "the audience is too long");
-    entry->is_asking = r == TT_OK;
+    entry->is_requesting = r == TT_OK;
     entry->due_ms = tt_clock_ms(entry->tokens->config.clock) + RETRY_MS;
 }
 
 /* ---- lookups ---- */
 
-static int add(struct tokens *tokens, struct tt_str key, const struct token_wish *wish,
+static int add(struct tokens *tokens, struct tt_str key, const struct token_spec *spec,
                struct entry **ret_entry, struct tt_err *err)
 {
     struct entry *entry = TT_NEW(struct entry);
@@ -175,29 +175,29 @@ static int add(struct tokens *tokens, struct tt_str key, const struct token_wish
         return TT_WRAP(err, r, "too many tokens on this node");
     }
     entry->tokens = tokens;
-    entry->namespace = tt_xstrdup(wish->pod->namespace);
-    entry->name = tt_xstrdup(wish->pod->name);
-    entry->uid = tt_xstrdup(wish->pod->uid);
-    entry->account = tt_str_xdup(account_of(wish->pod));
-    entry->audience = tt_str_xdup(wish->audience);
-    entry->life_s = wish->life_s;
-    ask(entry);
+    entry->namespace = tt_xstrdup(spec->pod->namespace);
+    entry->name = tt_xstrdup(spec->pod->name);
+    entry->uid = tt_xstrdup(spec->pod->uid);
+    entry->account = tt_str_xdup(account_of(spec->pod));
+    entry->audience = tt_str_xdup(spec->audience);
+    entry->expiration_s = spec->expiration_s;
+    request_token(entry);
     *ret_entry = entry;
     return TT_OK;
 }
 
-static int get(void *ctx, const struct token_wish *wish, struct tt_str *ret_token,
+static int get(void *ctx, const struct token_spec *spec, struct tt_str *ret_token,
                struct tt_err *err)
 {
     struct tokens *tokens = ctx;
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, KEY_MAX);
-    tt_buf_printf(&key, "%s/%lld/%.*s", wish->pod->uid, (long long)wish->life_s,
-                  TT_STR_ARG(wish->audience));
+    tt_buf_printf(&key, "%s/%lld/%.*s", spec->pod->uid, (long long)spec->expiration_s,
+                  TT_STR_ARG(spec->audience));
     struct entry *entry = tt_buf_ok(&key) ? tt_map_get(tokens->entries, tt_buf_view(&key)) : NULL;
     int r = tt_buf_ok(&key) ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "the audience is too long");
     if (r == TT_OK && entry == NULL) {
-        r = add(tokens, tt_buf_view(&key), wish, &entry, err);
+        r = add(tokens, tt_buf_view(&key), spec, &entry, err);
     }
     if (r != TT_OK) {
         return r;
@@ -207,14 +207,14 @@ static int get(void *ctx, const struct token_wish *wish, struct tt_str *ret_toke
         *ret_token = tt_secret_reveal(entry->token);
         return TT_OK;
     }
-    if (entry->is_refused && !entry->is_asking) {
+    if (entry->is_rejected && !entry->is_requesting) {
         if (err != NULL) {
             *err = entry->failure;
         }
         return entry->failure.code;
     }
     return TT_FAIL(err, TT_EBUSY, "the token of serviceaccount \"%.*s\" is not available yet",
-                   TT_STR_ARG(account_of(wish->pod)));
+                   TT_STR_ARG(account_of(spec->pod)));
 }
 
 struct token_source tokens_source(struct tokens *tokens)
@@ -230,15 +230,15 @@ void tokens_tick(struct tokens *tokens)
     uint64_t now_ms = tt_clock_ms(tokens->config.clock);
     while (tt_map_next(tokens->entries, &cursor, &key, &value)) {
         struct entry *entry = value;
-        if (!entry->is_asking && now_ms >= entry->due_ms) {
-            ask(entry);
+        if (!entry->is_requesting && now_ms >= entry->due_ms) {
+            request_token(entry);
         }
     }
 }
 
 static void drop(struct entry *entry)
 {
-    if (entry->is_asking) {
+    if (entry->is_requesting) {
         entry->is_dropped = true;
     } else {
         entry_free(entry);

@@ -17,15 +17,15 @@
 #include "base/clock.h"
 
 /* A serviceAccountToken source of a projected volume. */
-struct token_wish {
+struct token_spec {
     const struct pod *pod;  /* the pod that the token is bound to */
     struct tt_str audience; /* "" = the API server */
-    int64_t life_s;         /* expirationSeconds */
+    int64_t expiration_s;         /* expirationSeconds */
 };
 /* The interface for obtaining tokens, which tests replace. */
 struct token_source {
     /* Gets a token. *ret_token is valid until the next loop iteration. */
-    int (*get)(void *ctx, const struct token_wish *wish, struct tt_str *ret_token,
+    int (*get)(void *ctx, const struct token_spec *spec, struct tt_str *ret_token,
                struct tt_err *err);
     void *ctx;
 };

@@ -5,7 +5,7 @@
 
 #include "proto/health.pb-c.h"
 
-enum { SERVING = 1, ANSWER_MAX = 4 << 10, MEMORY_MAX = 64 << 10 };
+enum { SERVING = 1, RESPONSE_MAX = 4 << 10, MEMORY_MAX = 64 << 10 };
 
 static void client_closed(void *ctx)
 {
@@ -13,25 +13,25 @@ static void client_closed(void *ctx)
     check->done(check, check->ok, check->message);
 }
 
-static void answered(struct tt_unary *call, const struct tt_err *err)
+static void call_done(struct tt_unary *call, const struct tt_err *err)
 {
     struct grpc_check *check = call->ctx;
     char text[sizeof check->message] = "";
     if (err != NULL) {
         (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
     } else {
-        const Tutti__Health__CheckResponse *answer = (const void *)call->reply;
-        check->ok = answer->status == SERVING;
+        const Tutti__Health__CheckResponse *response = (const void *)call->reply;
+        check->ok = response->status == SERVING;
         (void)snprintf(text, sizeof text, "service unhealthy (responded with status %d)",
-                       answer->status);
+                       response->status);
     }
     memcpy(check->message, text, sizeof text);
-    check->is_answered = true;
+    check->is_finished = true;
     tt_unary_fini(call);
     tt_http_client_close(check->client, client_closed, check);
 }
 
-static void nothing(void *ctx)
+static void ignore_closed(void *ctx)
 {
     (void)ctx;
 }
@@ -48,21 +48,21 @@ int grpc_check_start(struct grpc_check *check, struct tt_loop *loop, struct tt_e
     tutti__health__check_request__init(&request);
     request.service = (char *)(uintptr_t)check->service; /* not modified */
     check->call = (struct tt_unary){.reply_type = &tutti__health__check_response__descriptor,
-                                    .reply_size_max = ANSWER_MAX,
+                                    .reply_size_max = RESPONSE_MAX,
                                     .memory_size_max = MEMORY_MAX,
-                                    .done = answered,
+                                    .done = call_done,
                                     .ctx = check};
     r = tt_unary_start(check->client, &check->call, "/grpc.health.v1.Health/Check", &request.base,
                        check->timeout_ms, err);
     if (r != TT_OK) {
-        tt_http_client_close(check->client, nothing, NULL);
+        tt_http_client_close(check->client, ignore_closed, NULL);
     }
     return r;
 }
 
 void grpc_check_cancel(struct grpc_check *check)
 {
-    if (!check->is_answered) {
+    if (!check->is_finished) {
         tt_grpc_cancel(&check->call.grpc);
     }
 }

@@ -21,7 +21,7 @@ struct grpc_check {
     /* Internal state: */
     struct tt_http_client *client; /* used for this call only */
     struct tt_unary call;
-    bool is_answered;              /* finished; the client is closing */
+    bool is_finished;              /* finished; the client is closing */
     bool ok;                       /* result; valid once is_finished */
     char message[128];             /* failure reason; unused if ok */
 };

@@ -1,12 +1,12 @@
 #include "agent/probes/hook.h"
 
-yyjson_val *hook_find(const struct pod *pod, size_t index, const char *moment)
+yyjson_val *hook_find(const struct pod *pod, size_t index, const char *hook_name)
 {
     yyjson_val *lifecycle = yyjson_obj_get(pod->containers[index].spec, "lifecycle");
-    yyjson_val *action = yyjson_obj_get(lifecycle, moment);
-    bool is_ours = yyjson_arr_size(tt_json_get(action, "exec.command")) > 0 ||
+    yyjson_val *action = yyjson_obj_get(lifecycle, hook_name);
+    bool is_supported = yyjson_arr_size(tt_json_get(action, "exec.command")) > 0 ||
                    yyjson_obj_get(action, "httpGet") != NULL || hook_sleep_ms(action) > 0;
-    return is_ours ? action : NULL;
+    return is_supported ? action : NULL;
 }
 
 uint64_t hook_sleep_ms(yyjson_val *action)
@@ -17,8 +17,8 @@ uint64_t hook_sleep_ms(yyjson_val *action)
 
 static void finish(struct hook *hook, const struct tt_err *err)
 {
-    tt_free(hook->words);
-    hook->words = NULL;
+    tt_free(hook->argv);
+    hook->argv = NULL;
     tt_buf_fini(&hook->request);
     hook->state = HOOK_IDLE;
     hook->done(hook, err);
@@ -28,12 +28,12 @@ static void finish(struct hook *hook, const struct tt_err *err)
 
 static void command_done(struct rt_call *call, const struct tt_err *err)
 {
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     if (err == NULL && call->exit_code != 0) {
-        (void)TT_FAIL(&own, TT_EBADREQUEST, "the hook exited with code %d: %s", call->exit_code,
+        (void)TT_FAIL(&local_err, TT_EBADREQUEST, "the hook exited with code %d: %s", call->exit_code,
                       call->output);
-        err = &own;
+        err = &local_err;
     }
     finish(call->ctx, err);
 }
@@ -43,15 +43,15 @@ static int run_command(struct hook *hook, yyjson_val *list, struct tt_err *err)
     size_t index;
     size_t count;
     yyjson_val *word;
-    hook->words = tt_xcalloc(yyjson_arr_size(list), sizeof *hook->words);
+    hook->argv = tt_xcalloc(yyjson_arr_size(list), sizeof *hook->argv);
     yyjson_arr_foreach(list, index, count, word)
     {
-        hook->words[index] = yyjson_get_str(word);
+        hook->argv[index] = yyjson_get_str(word);
     }
-    hook->state = HOOK_RUNS_COMMAND;
+    hook->state = HOOK_EXEC;
     hook->call = (struct rt_call){.verb = RT_EXEC,
                                   .id = hook->id,
-                                  .command = hook->words,
+                                  .command = hook->argv,
                                   .command_count = yyjson_arr_size(list),
                                   .timeout_ms = hook->timeout_ms,
                                   .done = command_done,
@@ -61,24 +61,24 @@ static int run_command(struct hook *hook, yyjson_val *list, struct tt_err *err)
 
 /* ---- httpGet ---- */
 
-static void answered(struct probe *probe, bool ok, const char *message)
+static void http_done(struct probe *probe, bool ok, const char *message)
 {
     struct hook *hook = probe->ctx;
     struct tt_err err;
     tt_err_init(&err);
     if (hook->is_canceled) {
         (void)TT_FAIL(&err, TT_ECANCELED, "the agent is stopping");
-    } else if (!ok && probe_http_status(tt_str(probe->answer, probe->answer_size)) == 0) {
+    } else if (!ok && probe_http_status(tt_str(probe->response, probe->response_size)) == 0) {
         (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the hook's request failed: %s", message);
     }
     finish(hook, err.code != TT_OK ? &err : NULL);
 }
 
-static int ask(struct hook *hook, yyjson_val *get, struct tt_err *err)
+static int run_http_get(struct hook *hook, yyjson_val *get, struct tt_err *err)
 {
-    hook->state = HOOK_ASKS;
-    hook->probe = (struct probe){.timeout_ms = hook->timeout_ms, .done = answered, .ctx = hook};
-    int r = probe_aim_http(&hook->probe, &hook->about, get, &hook->request, err);
+    hook->state = HOOK_HTTP_GET;
+    hook->probe = (struct probe){.timeout_ms = hook->timeout_ms, .done = http_done, .ctx = hook};
+    int r = probe_init_http(&hook->probe, &hook->subject, get, &hook->request, err);
     if (r == TT_OK) {
         probe_start(&hook->probe, hook->loop);
     }
@@ -87,9 +87,9 @@ static int ask(struct hook *hook, yyjson_val *get, struct tt_err *err)
 
 /* ---- sleep ---- */
 
-static void pause_closed(struct tt_timer *timer)
+static void sleep_closed(struct tt_timer *timer)
 {
-    struct hook *hook = TT_CONTAINER_OF(timer, struct hook, pause);
+    struct hook *hook = TT_CONTAINER_OF(timer, struct hook, sleep_timer);
     struct tt_err err;
     tt_err_init(&err);
     if (hook->is_canceled) {
@@ -98,18 +98,18 @@ static void pause_closed(struct tt_timer *timer)
     finish(hook, hook->is_canceled ? &err : NULL);
 }
 
-static void slept(struct tt_timer *timer)
+static void sleep_fired(struct tt_timer *timer)
 {
-    TT_CONTAINER_OF(timer, struct hook, pause)->state = HOOK_IDLE; /* too late to cancel */
-    tt_timer_close(timer, pause_closed);
+    TT_CONTAINER_OF(timer, struct hook, sleep_timer)->state = HOOK_IDLE; /* too late to cancel */
+    tt_timer_close(timer, sleep_closed);
 }
 
-static void sleep_a_while(struct hook *hook)
+static void run_sleep(struct hook *hook)
 {
-    uint64_t wanted_ms = hook_sleep_ms(hook->action);
-    hook->state = HOOK_SLEEPS;
-    tt_timer_init(&hook->pause, hook->loop, slept);
-    tt_timer_start(&hook->pause, wanted_ms < hook->timeout_ms ? wanted_ms : hook->timeout_ms, 0);
+    uint64_t duration_ms = hook_sleep_ms(hook->action);
+    hook->state = HOOK_SLEEP;
+    tt_timer_init(&hook->sleep_timer, hook->loop, sleep_fired);
+    tt_timer_start(&hook->sleep_timer, duration_ms < hook->timeout_ms ? duration_ms : hook->timeout_ms, 0);
 }
 
 /* ---- start and cancel ---- */
@@ -122,13 +122,13 @@ int hook_start(struct hook *hook, struct tt_err *err)
     if (command != NULL) {
         r = run_command(hook, command, err);
     } else if (get != NULL) {
-        r = ask(hook, get, err);
+        r = run_http_get(hook, get, err);
     } else {
-        sleep_a_while(hook);
+        run_sleep(hook);
     }
     if (r != TT_OK) {
-        tt_free(hook->words);
-        hook->words = NULL;
+        tt_free(hook->argv);
+        hook->argv = NULL;
         tt_buf_fini(&hook->request);
         hook->state = HOOK_IDLE;
     }
@@ -137,13 +137,13 @@ int hook_start(struct hook *hook, struct tt_err *err)
 
 void hook_cancel(struct hook *hook)
 {
-    if (hook->is_canceled || hook->state == HOOK_IDLE || hook->state == HOOK_RUNS_COMMAND) {
+    if (hook->is_canceled || hook->state == HOOK_IDLE || hook->state == HOOK_EXEC) {
         return;
     }
     hook->is_canceled = true;
-    if (hook->state == HOOK_ASKS) {
+    if (hook->state == HOOK_HTTP_GET) {
         probe_cancel(&hook->probe);
     } else {
-        tt_timer_close(&hook->pause, pause_closed);
+        tt_timer_close(&hook->sleep_timer, sleep_closed);
     }
 }

@@ -15,7 +15,7 @@ struct hook {
     /* Set before start: */
     struct rt_driver *driver; /* for exec */
     struct tt_loop *loop;     /* for httpGet and sleep */
-    struct probe_about about; /* the container; pod_ip is read only by start */
+    struct probe_subject subject; /* the container; pod_ip is read only by start */
     const char *id;           /* the running instance */
     yyjson_val *action;       /* result of hook_find */
     uint64_t timeout_ms;      /* a sleep is cut off here and still succeeds */
@@ -24,16 +24,16 @@ struct hook {
     void *ctx;
     /* Internal state: */
     struct rt_call call;   /* for exec */
-    const char **words;    /* owned array; strings borrowed from the pod */
+    const char **argv;    /* owned array; strings borrowed from the pod */
     struct probe probe;    /* for httpGet */
     struct tt_buf request; /* owned; HTTP request, borrowed by probe */
-    struct tt_timer pause; /* for sleep */
+    struct tt_timer sleep_timer; /* for sleep */
     bool is_canceled;      /* httpGet and sleep only */
-    enum { HOOK_IDLE, HOOK_RUNS_COMMAND, HOOK_ASKS, HOOK_SLEEPS } state;
+    enum { HOOK_IDLE, HOOK_EXEC, HOOK_HTTP_GET, HOOK_SLEEP } state;
 };
 /* Returns the container's handler for `hook_name` ("postStart" or "preStop"), or NULL if it has
  * none of a supported type. */
-yyjson_val *hook_find(const struct pod *pod, size_t index, const char *moment);
+yyjson_val *hook_find(const struct pod *pod, size_t index, const char *hook_name);
 /* Returns the duration of a sleep handler, or 0 for other handlers. */
 uint64_t hook_sleep_ms(yyjson_val *action);
 int hook_start(struct hook *hook, struct tt_err *err) TT_MUST_USE;

@@ -6,7 +6,7 @@
 
 #include "lib/tls/pipe.h"
 
-enum { TLS_SEND_MAX = 64 << 10, TLS_ANSWER_MAX = 64 << 10 };
+enum { TLS_SEND_MAX = 64 << 10, TLS_RESPONSE_MAX = 64 << 10 };
 
 static void handle_closed(struct probe *probe)
 {
@@ -27,7 +27,7 @@ static void timer_closed(struct tt_timer *timer)
     handle_closed(TT_CONTAINER_OF(timer, struct probe, timer));
 }
 
-static void end(struct probe *probe, bool ok, const char *message)
+static void finish(struct probe *probe, bool ok, const char *message)
 {
     if (probe->is_ending) {
         return;
@@ -39,40 +39,40 @@ static void end(struct probe *probe, bool ok, const char *message)
     tt_timer_close(&probe->timer, timer_closed);
 }
 
-unsigned probe_http_status(struct tt_str answer)
+unsigned probe_http_status(struct tt_str response)
 {
-    struct tt_str rest = answer;
+    struct tt_str rest = response;
     struct tt_str version;
     uint64_t status;
-    if (!tt_str_starts(answer, TT_STR("HTTP/")) || !tt_str_cut(&rest, ' ', &version) ||
+    if (!tt_str_starts(response, TT_STR("HTTP/")) || !tt_str_cut(&rest, ' ', &version) ||
         rest.len < 3 || !tt_str_to_u64(tt_str_head(rest, 3), &status)) {
         return 0;
     }
     return status >= 100 && status <= 599 ? (unsigned)status : 0;
 }
 
-static void judge(struct probe *probe)
+static void evaluate(struct probe *probe)
 {
-    unsigned status = probe_http_status(tt_str(probe->answer, probe->answer_size));
+    unsigned status = probe_http_status(tt_str(probe->response, probe->response_size));
     char text[64];
     (void)snprintf(text, sizeof text, "HTTP probe failed with statuscode: %u", status);
-    end(probe, status >= 200 && status < 400, text);
+    finish(probe, status >= 200 && status < 400, text);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct probe *probe = handle->data;
     (void)suggested;
-    *buf = uv_buf_init(probe->answer + probe->answer_size,
-                       (unsigned)(sizeof probe->answer - probe->answer_size));
+    *buf = uv_buf_init(probe->response + probe->response_size,
+                       (unsigned)(sizeof probe->response - probe->response_size));
 }
 
 /* Evaluates the response once the status line is complete or no more data will arrive. */
-static void look(struct probe *probe, bool is_over)
+static void evaluate_if_complete(struct probe *probe, bool is_eof)
 {
-    if (is_over || probe->answer_size == sizeof probe->answer ||
-        memchr(probe->answer, '\n', probe->answer_size) != NULL) {
-        judge(probe);
+    if (is_eof || probe->response_size == sizeof probe->response ||
+        memchr(probe->response, '\n', probe->response_size) != NULL) {
+        evaluate(probe);
     }
 }
 
@@ -81,9 +81,9 @@ static void on_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
     struct probe *probe = tcp->data;
     (void)buf;
     if (size > 0) {
-        probe->answer_size += (size_t)size;
+        probe->response_size += (size_t)size;
     }
-    look(probe, size < 0);
+    evaluate_if_complete(probe, size < 0);
 }
 
 /* ---- TLS ---- */
@@ -115,17 +115,17 @@ static void send_buf(struct probe *probe, struct tt_buf *buf)
 static void advance_tls(struct probe *probe, struct tt_str received)
 {
     struct tt_buf send;
-    TT_AUTO_BUF struct tt_buf answer;
+    TT_AUTO_BUF struct tt_buf response;
     struct tt_err err;
     tt_err_init(&err);
     tt_buf_init(&send, TLS_SEND_MAX);
-    tt_buf_init(&answer, TLS_ANSWER_MAX);
-    int r = tt_tls_pipe_step(probe->tls, received, &send, &answer, &err);
-    size_t room = sizeof probe->answer - probe->answer_size;
-    size_t size = answer.len < room ? answer.len : room;
+    tt_buf_init(&response, TLS_RESPONSE_MAX);
+    int r = tt_tls_pipe_step(probe->tls, received, &send, &response, &err);
+    size_t remaining = sizeof probe->response - probe->response_size;
+    size_t size = response.len < remaining ? response.len : remaining;
     if (size > 0) {
-        memcpy(probe->answer + probe->answer_size, answer.ptr, size);
-        probe->answer_size += size;
+        memcpy(probe->response + probe->response_size, response.ptr, size);
+        probe->response_size += size;
     }
     if (send.len > 0) {
         send_buf(probe, &send);
@@ -133,9 +133,9 @@ static void advance_tls(struct probe *probe, struct tt_str received)
         tt_buf_fini(&send);
     }
     if (r != TT_OK) {
-        end(probe, false, tt_err_cause(&err));
+        finish(probe, false, tt_err_cause(&err));
     } else {
-        look(probe, false);
+        evaluate_if_complete(probe, false);
     }
 }
 
@@ -151,7 +151,7 @@ static void on_raw_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
     struct probe *probe = tcp->data;
     (void)buf;
     if (size < 0) {
-        look(probe, true);
+        evaluate_if_complete(probe, true);
     } else if (size > 0) {
         advance_tls(probe, tt_str(probe->raw, (size_t)size));
     }
@@ -166,9 +166,9 @@ static void begin_tls(struct probe *probe)
     tt_err_init(&err);
     int r = uv_read_start((uv_stream_t *)&probe->tcp, on_raw_alloc, on_raw_read);
     if (r < 0) {
-        end(probe, false, uv_strerror(r));
+        finish(probe, false, uv_strerror(r));
     } else if (tt_tls_pipe_new(&config, &probe->tls, &err) != TT_OK) {
-        end(probe, false, tt_err_cause(&err));
+        finish(probe, false, tt_err_cause(&err));
     } else {
         advance_tls(probe, TT_STR_NONE);
     }
@@ -180,7 +180,7 @@ static void on_written(uv_write_t *write, int status)
 {
     struct probe *probe = write->data;
     if (status < 0) {
-        end(probe, false, uv_strerror(status));
+        finish(probe, false, uv_strerror(status));
     }
 }
 
@@ -188,11 +188,11 @@ static void on_connected(uv_connect_t *connect, int status)
 {
     struct probe *probe = connect->data;
     if (status < 0) {
-        end(probe, false, uv_strerror(status));
+        finish(probe, false, uv_strerror(status));
         return;
     }
     if (probe->request == NULL) {
-        end(probe, true, "");
+        finish(probe, true, "");
         return;
     }
     if (probe->is_tls) {
@@ -206,13 +206,13 @@ static void on_connected(uv_connect_t *connect, int status)
         r = uv_read_start((uv_stream_t *)&probe->tcp, on_alloc, on_read);
     }
     if (r < 0) {
-        end(probe, false, uv_strerror(r));
+        finish(probe, false, uv_strerror(r));
     }
 }
 
 static void timed_out(struct tt_timer *timer)
 {
-    end(TT_CONTAINER_OF(timer, struct probe, timer), false, "timed out");
+    finish(TT_CONTAINER_OF(timer, struct probe, timer), false, "timed out");
 }
 
 void probe_start(struct probe *probe, struct tt_loop *loop)
@@ -233,11 +233,11 @@ void probe_start(struct probe *probe, struct tt_loop *loop)
         r = uv_tcp_connect(&probe->connect, &probe->tcp, (struct sockaddr *)&address, on_connected);
     }
     if (r < 0) {
-        end(probe, false, uv_strerror(r));
+        finish(probe, false, uv_strerror(r));
     }
 }
 
 void probe_cancel(struct probe *probe)
 {
-    end(probe, false, "canceled");
+    finish(probe, false, "canceled");
 }

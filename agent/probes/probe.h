@@ -29,8 +29,8 @@ struct probe {
     struct tt_timer timer;   /* fires after timeout_ms */
     struct tt_tls_pipe *tls; /* owned; NULL if plaintext or not connected */
     char raw[4096];          /* TLS receive buffer */
-    char answer[512];        /* start of the response, for the status line */
-    size_t answer_size;
+    char response[512];        /* start of the response, for the status line */
+    size_t response_size;
     char message[128];       /* failure reason; unused if ok */
     bool ok;                 /* result; valid once is_ending */
     bool is_ending;          /* finished; the handles are closing */
@@ -39,6 +39,6 @@ struct probe {
 void probe_start(struct probe *probe, struct tt_loop *loop);
 void probe_cancel(struct probe *probe);
 /* Returns the status code in an HTTP response, or 0 if it has no valid status line. */
-unsigned probe_http_status(struct tt_str answer);
+unsigned probe_http_status(struct tt_str response);
 
 #endif

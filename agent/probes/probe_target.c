@@ -4,14 +4,14 @@
 
 enum { REQUEST_MAX = 8 << 10 };
 
-uint16_t probe_port(const struct probe_about *about, yyjson_val *port)
+uint16_t probe_port(const struct probe_subject *subject, yyjson_val *port)
 {
     int64_t number = 0;
     size_t i;
     size_t n;
     yyjson_val *named;
     if (!tt_json_to_i64(port, &number)) {
-        yyjson_val *ports = yyjson_obj_get(about->pod->containers[about->index].spec, "ports");
+        yyjson_val *ports = yyjson_obj_get(subject->pod->containers[subject->index].spec, "ports");
         yyjson_arr_foreach(ports, i, n, named)
         {
             if (tt_str_eq(tt_json_get_str(named, "name"), tt_json_str_of(port))) {
@@ -28,18 +28,18 @@ static bool is_clean(struct tt_str text)
     return tt_str_find(text, '\r') < 0 && tt_str_find(text, '\n') < 0;
 }
 
-void probe_aim_tcp(struct probe *probe, const struct probe_about *about, yyjson_val *target)
+void probe_init_tcp(struct probe *probe, const struct probe_subject *subject, yyjson_val *target)
 {
     struct tt_str host = tt_json_get_str(target, "host");
-    probe->port = probe_port(about, yyjson_obj_get(target, "port"));
+    probe->port = probe_port(subject, yyjson_obj_get(target, "port"));
     if (host.len > 0) {
         (void)snprintf(probe->host, sizeof probe->host, "%.*s", TT_STR_ARG(host));
     } else {
-        (void)snprintf(probe->host, sizeof probe->host, "%s", about->own_ip);
+        (void)snprintf(probe->host, sizeof probe->host, "%s", subject->pod_ip);
     }
 }
 
-int probe_aim_http(struct probe *probe, const struct probe_about *about, yyjson_val *get,
+int probe_init_http(struct probe *probe, const struct probe_subject *subject, yyjson_val *get,
                    struct tt_buf *request, struct tt_err *err)
 {
     struct tt_str path = tt_json_get_str(get, "path");
@@ -47,7 +47,7 @@ int probe_aim_http(struct probe *probe, const struct probe_about *about, yyjson_
     size_t n;
     yyjson_val *header;
     bool has_host = false;
-    probe_aim_tcp(probe, about, get);
+    probe_init_tcp(probe, subject, get);
     tt_buf_init(request, REQUEST_MAX);
     tt_buf_printf(request, "GET %s%.*s HTTP/1.1\r\n", path.len > 0 && path.ptr[0] == '/' ? "" : "/",
                   TT_STR_ARG(path));

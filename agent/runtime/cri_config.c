@@ -22,12 +22,12 @@ enum {
 
 #define NEW(arena, type, init)                                                                     \
     __extension__({                                                                                \
-        __typeof__(type) *new_ = take((arena), sizeof(type));                                      \
+        __typeof__(type) *new_ = must_alloc((arena), sizeof(type));                                      \
         init(new_);                                                                                \
         new_;                                                                                      \
     })
 
-static void *take(struct tt_arena *arena, size_t size)
+static void *must_alloc(struct tt_arena *arena, size_t size)
 {
     void *p = tt_arena_alloc(arena, size > 0 ? size : 1);
     TT_ASSERT(p != NULL);
@@ -39,7 +39,7 @@ char *cri_text(const char *text)
     return (char *)(uintptr_t)text;
 }
 
-static char *own(struct tt_arena *arena, struct tt_str text)
+static char *copy_string(struct tt_arena *arena, struct tt_str text)
 {
     char *copy = tt_arena_strndup(arena, text.ptr ? text.ptr : "", text.len);
     TT_ASSERT(copy != NULL);
@@ -64,13 +64,13 @@ static Tutti__Cri__StringPair *number_pair(struct tt_arena *arena, const char *k
 {
     char text[24];
     int size = snprintf(text, sizeof text, "%llu", (unsigned long long)value);
-    return pair(arena, key, own(arena, tt_str(text, (size_t)size)));
+    return pair(arena, key, copy_string(arena, tt_str(text, (size_t)size)));
 }
 
 /* Returns the four pod labels, with space for a fifth that containers add. */
 static Tutti__Cri__StringPair **labels(struct tt_arena *arena, const struct pod *pod)
 {
-    Tutti__Cri__StringPair **list = take(arena, 5 * sizeof(Tutti__Cri__StringPair *));
+    Tutti__Cri__StringPair **list = must_alloc(arena, 5 * sizeof(Tutti__Cri__StringPair *));
     list[0] = pair(arena, CRI_LABEL_UID, pod->uid);
     list[1] = pair(arena, CRI_LABEL_NAMESPACE, pod->namespace);
     list[2] = pair(arena, CRI_LABEL_POD, pod->name);
@@ -134,7 +134,7 @@ static Tutti__Cri__SecurityProfile *apparmor(struct tt_arena *arena, const struc
     }
     return tt_str_eq_c(profile.type, "RuntimeDefault")
                ? profile_new(arena, PROFILE_DEFAULT, NULL)
-               : profile_new(arena, PROFILE_LOCALHOST, own(arena, profile.profile));
+               : profile_new(arena, PROFILE_LOCALHOST, copy_string(arena, profile.profile));
 }
 
 /* Converts seLinuxOptions. Returns NULL if they are unset, which lets the runtime choose. */
@@ -145,10 +145,10 @@ static Tutti__Cri__SELinuxOption *selinux(struct tt_arena *arena, yyjson_val *la
     }
     Tutti__Cri__SELinuxOption *option =
         NEW(arena, Tutti__Cri__SELinuxOption, tutti__cri__selinux_option__init);
-    option->user = own(arena, tt_json_get_str(label, "user"));
-    option->role = own(arena, tt_json_get_str(label, "role"));
-    option->type = own(arena, tt_json_get_str(label, "type"));
-    option->level = own(arena, tt_json_get_str(label, "level"));
+    option->user = copy_string(arena, tt_json_get_str(label, "user"));
+    option->role = copy_string(arena, tt_json_get_str(label, "role"));
+    option->type = copy_string(arena, tt_json_get_str(label, "type"));
+    option->level = copy_string(arena, tt_json_get_str(label, "level"));
     return option;
 }
 
@@ -157,7 +157,7 @@ static void supplemental_groups(struct tt_arena *arena, const struct pod *pod, s
 {
     yyjson_val *context = yyjson_obj_get(pod->spec, "securityContext");
     yyjson_val *list = yyjson_obj_get(context, "supplementalGroups");
-    int64_t *groups = take(arena, (yyjson_arr_size(list) + 1) * sizeof *groups);
+    int64_t *groups = must_alloc(arena, (yyjson_arr_size(list) + 1) * sizeof *groups);
     size_t n = 0;
     size_t index;
     size_t count;
@@ -188,15 +188,15 @@ static bool any_privileged(const struct pod *pod)
 static void sysctls(struct tt_arena *arena, yyjson_val *list,
                     Tutti__Cri__LinuxPodSandboxConfig *config)
 {
-    config->sysctls = take(arena, (yyjson_arr_size(list) + 1) * sizeof(Tutti__Cri__StringPair *));
+    config->sysctls = must_alloc(arena, (yyjson_arr_size(list) + 1) * sizeof(Tutti__Cri__StringPair *));
     size_t index;
     size_t count;
     yyjson_val *sysctl;
     yyjson_arr_foreach(list, index, count, sysctl)
     {
         config->sysctls[config->n_sysctls++] =
-            pair(arena, own(arena, tt_json_get_str(sysctl, "name")),
-                 own(arena, tt_json_get_str(sysctl, "value")));
+            pair(arena, copy_string(arena, tt_json_get_str(sysctl, "name")),
+                 copy_string(arena, tt_json_get_str(sysctl, "value")));
     }
 }
 
@@ -209,10 +209,10 @@ static Tutti__Cri__LinuxPodSandboxConfig *linux_sandbox(struct tt_arena *arena,
         NEW(arena, Tutti__Cri__LinuxSandboxSecurityContext,
             tutti__cri__linux_sandbox_security_context__init);
     context->namespace_options = namespaces(arena, pod);
-    yyjson_val *said = yyjson_obj_get(pod->spec, "securityContext");
-    context->seccomp = seccomp(arena, yyjson_obj_get(said, "seccompProfile"), NULL);
-    context->selinux_options = selinux(arena, yyjson_obj_get(said, "seLinuxOptions"));
-    sysctls(arena, yyjson_obj_get(said, "sysctls"), config);
+    yyjson_val *field = yyjson_obj_get(pod->spec, "securityContext");
+    context->seccomp = seccomp(arena, yyjson_obj_get(field, "seccompProfile"), NULL);
+    context->selinux_options = selinux(arena, yyjson_obj_get(field, "seLinuxOptions"));
+    sysctls(arena, yyjson_obj_get(field, "sysctls"), config);
     context->privileged = any_privileged(pod);
     supplemental_groups(arena, pod, &context->n_supplemental_groups, &context->supplemental_groups);
     config->security_context = context;
@@ -226,7 +226,7 @@ static void host_ports(struct tt_arena *arena, const struct pod *pod,
     for (size_t i = 0; i < pod->container_count; i++) {
         max += yyjson_arr_size(yyjson_obj_get(pod->containers[i].spec, "ports"));
     }
-    config->port_mappings = take(arena, max * sizeof(Tutti__Cri__PortMapping *));
+    config->port_mappings = must_alloc(arena, max * sizeof(Tutti__Cri__PortMapping *));
     for (size_t i = 0; i < pod->container_count; i++) {
         size_t index;
         size_t count;
@@ -245,7 +245,7 @@ static void host_ports(struct tt_arena *arena, const struct pod *pod,
                                                                 : 0;
             mapping->host_port = (int32_t)host_port;
             mapping->container_port = (int32_t)tt_json_get_i64(port, "containerPort", 0);
-            mapping->host_ip = own(arena, tt_json_get_str(port, "hostIP"));
+            mapping->host_ip = copy_string(arena, tt_json_get_str(port, "hostIP"));
             config->port_mappings[config->n_port_mappings++] = mapping;
         }
     }
@@ -265,15 +265,15 @@ Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const s
     metadata->attempt = attempt;
     config->metadata = metadata;
     if (!pod->host_network) {
-        config->hostname = own(arena, pod_hostname(pod));
+        config->hostname = copy_string(arena, pod_hostname(pod));
         host_ports(arena, pod, config);
     }
     config->dns_config = dns_config(arena, pod, name_server, "/etc/resolv.conf");
     config->log_directory = cri_text(log_directory);
     config->labels = labels(arena, pod);
     config->n_labels = 4;
-    config->annotations = take(arena, sizeof(Tutti__Cri__StringPair *));
-    config->annotations[0] = number_pair(arena, CRI_NOTE_GRACE, pod->grace_s);
+    config->annotations = must_alloc(arena, sizeof(Tutti__Cri__StringPair *));
+    config->annotations[0] = number_pair(arena, CRI_ANNOT_GRACE, pod->grace_s);
     config->n_annotations = 1;
     config->linux_ = linux_sandbox(arena, pod);
     return config;
@@ -318,25 +318,25 @@ static Tutti__Cri__LinuxContainerResources *resources(struct tt_arena *arena, co
     return limits;
 }
 
-static char **texts(struct tt_arena *arena, yyjson_val *list, size_t *ret_count)
+static char **string_array(struct tt_arena *arena, yyjson_val *list, size_t *ret_count)
 {
-    char **items = take(arena, (yyjson_arr_size(list) + 1) * sizeof *items);
+    char **items = must_alloc(arena, (yyjson_arr_size(list) + 1) * sizeof *items);
     size_t index;
     size_t count;
     yyjson_val *item;
     *ret_count = 0;
     yyjson_arr_foreach(list, index, count, item)
     {
-        items[(*ret_count)++] = own(arena, tt_json_str_of(item));
+        items[(*ret_count)++] = copy_string(arena, tt_json_str_of(item));
     }
     return items;
 }
 
 /* Wraps a user or group ID. Returns NULL if it is unset. */
-static Tutti__Cri__Int64Value *identity(struct tt_arena *arena, yyjson_val *said)
+static Tutti__Cri__Int64Value *optional_id(struct tt_arena *arena, yyjson_val *field)
 {
     int64_t value;
-    if (!tt_json_to_i64(said, &value)) {
+    if (!tt_json_to_i64(field, &value)) {
         return NULL;
     }
     Tutti__Cri__Int64Value *wrapped =
@@ -354,26 +354,26 @@ static void mask_paths(Tutti__Cri__LinuxContainerSecurityContext *security, stru
     static const char *const readonly[] = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
                                            "/proc/sysrq-trigger"};
     security->n_masked_paths = sizeof masked / sizeof masked[0];
-    security->masked_paths = take(arena, sizeof masked);
+    security->masked_paths = must_alloc(arena, sizeof masked);
     for (size_t i = 0; i < security->n_masked_paths; i++) {
         security->masked_paths[i] = cri_text(masked[i]);
     }
     security->n_readonly_paths = sizeof readonly / sizeof readonly[0];
-    security->readonly_paths = take(arena, sizeof readonly);
+    security->readonly_paths = must_alloc(arena, sizeof readonly);
     for (size_t i = 0; i < security->n_readonly_paths; i++) {
         security->readonly_paths[i] = cri_text(readonly[i]);
     }
 }
 
-static Tutti__Cri__Capability *capabilities(struct tt_arena *arena, yyjson_val *said)
+static Tutti__Cri__Capability *capabilities(struct tt_arena *arena, yyjson_val *field)
 {
-    if (said == NULL) {
+    if (field == NULL) {
         return NULL;
     }
     Tutti__Cri__Capability *sets = NEW(arena, Tutti__Cri__Capability, tutti__cri__capability__init);
-    sets->add_capabilities = texts(arena, yyjson_obj_get(said, "add"), &sets->n_add_capabilities);
+    sets->add_capabilities = string_array(arena, yyjson_obj_get(field, "add"), &sets->n_add_capabilities);
     sets->drop_capabilities =
-        texts(arena, yyjson_obj_get(said, "drop"), &sets->n_drop_capabilities);
+        string_array(arena, yyjson_obj_get(field, "drop"), &sets->n_drop_capabilities);
     return sets;
 }
 
@@ -390,8 +390,8 @@ static Tutti__Cri__LinuxContainerSecurityContext *security(struct tt_arena *aren
     security->privileged = flag(context, "privileged");
     security->readonly_rootfs = flag(context, "readOnlyRootFilesystem");
     security->no_new_privs = yyjson_is_false(yyjson_obj_get(context, "allowPrivilegeEscalation"));
-    security->run_as_user = identity(arena, pod_security(pod, container, "runAsUser"));
-    security->run_as_group = identity(arena, pod_security(pod, container, "runAsGroup"));
+    security->run_as_user = optional_id(arena, pod_security(pod, container, "runAsUser"));
+    security->run_as_group = optional_id(arena, pod_security(pod, container, "runAsGroup"));
     supplemental_groups(arena, pod, &security->n_supplemental_groups,
                         &security->supplemental_groups);
     security->namespace_options = namespaces(arena, pod);
@@ -412,7 +412,7 @@ static Tutti__Cri__LinuxContainerSecurityContext *security(struct tt_arena *aren
 static void environment(struct tt_arena *arena, const struct rt_container_config *config,
                         Tutti__Cri__ContainerConfig *out)
 {
-    out->envs = take(arena, (config->env_count + 1) * sizeof(Tutti__Cri__KeyValue *));
+    out->envs = must_alloc(arena, (config->env_count + 1) * sizeof(Tutti__Cri__KeyValue *));
     for (size_t i = 0; i < config->env_count; i++) {
         Tutti__Cri__KeyValue *variable =
             NEW(arena, Tutti__Cri__KeyValue, tutti__cri__key_value__init);
@@ -425,7 +425,7 @@ static void environment(struct tt_arena *arena, const struct rt_container_config
 static void mounts(struct tt_arena *arena, const struct rt_container_config *config,
                    Tutti__Cri__ContainerConfig *out)
 {
-    out->mounts = take(arena, (config->mount_count + 1) * sizeof(Tutti__Cri__Mount *));
+    out->mounts = must_alloc(arena, (config->mount_count + 1) * sizeof(Tutti__Cri__Mount *));
     for (size_t i = 0; i < config->mount_count; i++) {
         Tutti__Cri__Mount *mount = NEW(arena, Tutti__Cri__Mount, tutti__cri__mount__init);
         mount->container_path = cri_text(config->mounts[i].container_path);
@@ -436,9 +436,9 @@ static void mounts(struct tt_arena *arena, const struct rt_container_config *con
     }
 }
 
-static char **words(struct tt_arena *arena, const char *const *list, size_t count)
+static char **argv_array(struct tt_arena *arena, const char *const *list, size_t count)
 {
-    char **out = take(arena, (count + 1) * sizeof *out);
+    char **out = must_alloc(arena, (count + 1) * sizeof *out);
     for (size_t i = 0; i < count; i++) {
         out[i] = cri_text(list[i]);
     }
@@ -446,20 +446,20 @@ static char **words(struct tt_arena *arena, const char *const *list, size_t coun
 }
 
 /* Sets the annotations that store the agent's state with the container. */
-static void notes(struct tt_arena *arena, const struct rt_container_config *config,
+static void annotations(struct tt_arena *arena, const struct rt_container_config *config,
                   Tutti__Cri__ContainerConfig *out)
 {
     yyjson_val *spec = config->pod->containers[config->index].spec;
     struct tt_str policy = tt_json_get_str(spec, "terminationMessagePolicy");
-    out->annotations = take(arena, 3 * sizeof(Tutti__Cri__StringPair *));
+    out->annotations = must_alloc(arena, 3 * sizeof(Tutti__Cri__StringPair *));
     out->annotations[out->n_annotations++] =
-        number_pair(arena, CRI_NOTE_BACKOFF, config->backoff_ms);
+        number_pair(arena, CRI_ANNOT_BACKOFF, config->backoff_ms);
     if (config->message_path != NULL) {
         out->annotations[out->n_annotations++] =
-            pair(arena, CRI_NOTE_MESSAGE, config->message_path);
+            pair(arena, CRI_ANNOT_MESSAGE, config->message_path);
     }
     if (tt_str_eq_c(policy, "FallbackToLogsOnError")) {
-        out->annotations[out->n_annotations++] = pair(arena, CRI_NOTE_MESSAGE_LOG, "true");
+        out->annotations[out->n_annotations++] = pair(arena, CRI_ANNOT_MESSAGE_LOG, "true");
     }
 }
 
@@ -475,20 +475,20 @@ Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
     out->image = NEW(arena, Tutti__Cri__ImageSpec, tutti__cri__image_spec__init);
     bool has_id = config->image_id != NULL && config->image_id[0] != '\0';
     out->image->image = cri_text(has_id ? config->image_id : container->image);
-    out->command = words(arena, config->command, config->command_count);
+    out->command = argv_array(arena, config->command, config->command_count);
     out->n_command = config->command_count;
-    out->args = words(arena, config->args, config->arg_count);
+    out->args = argv_array(arena, config->args, config->arg_count);
     out->n_args = config->arg_count;
-    out->working_dir = own(arena, tt_json_get_str(container->spec, "workingDir"));
+    out->working_dir = copy_string(arena, tt_json_get_str(container->spec, "workingDir"));
     environment(arena, config, out);
     mounts(arena, config, out);
     out->labels = labels(arena, config->pod);
     out->labels[4] = pair(arena, CRI_LABEL_CONTAINER, container->name);
     out->n_labels = 5;
-    notes(arena, config, out);
+    annotations(arena, config, out);
     char path[CRI_LOG_PATH_SIZE];
     cri_log_path(container->name, config->attempt, path);
-    out->log_path = own(arena, tt_str_c(path));
+    out->log_path = copy_string(arena, tt_str_c(path));
     out->stdin_ = flag(container->spec, "stdin");
     out->stdin_once = flag(container->spec, "stdinOnce");
     out->tty = flag(container->spec, "tty");

@@ -15,10 +15,10 @@
 #define CRI_LABEL_POD        "io.kubernetes.pod.name"
 #define CRI_LABEL_CONTAINER  "io.kubernetes.container.name"
 #define CRI_LABEL_OWNER      "tutti.io/managed" /* other sandboxes are ignored */
-#define CRI_NOTE_GRACE       "tutti.io/termination-grace-seconds"
-#define CRI_NOTE_BACKOFF     "tutti.io/backoff-ms"
-#define CRI_NOTE_MESSAGE     "tutti.io/termination-message"     /* file path */
-#define CRI_NOTE_MESSAGE_LOG "tutti.io/termination-message-log" /* fall back to the log */
+#define CRI_ANNOT_GRACE       "tutti.io/termination-grace-seconds"
+#define CRI_ANNOT_BACKOFF     "tutti.io/backoff-ms"
+#define CRI_ANNOT_MESSAGE     "tutti.io/termination-message"     /* file path */
+#define CRI_ANNOT_MESSAGE_LOG "tutti.io/termination-message-log" /* fall back to the log */
 
 /* Builds a pod's sandbox config. `name_server` is the cluster's name server, or NULL. */
 Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const struct pod *pod,

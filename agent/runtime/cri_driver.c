@@ -107,7 +107,7 @@ static int run_sandbox(struct cri_op *op, struct tt_err *err)
                         &tutti__cri__sandbox_id__descriptor, STEP_MS, err);
 }
 
-static const Tutti__Cri__RuntimeCondition *network_trouble(const Tutti__Cri__StatusResponse *reply)
+static const Tutti__Cri__RuntimeCondition *network_not_ready(const Tutti__Cri__StatusResponse *reply)
 {
     for (size_t i = 0; reply->status != NULL && i < reply->status->n_conditions; i++) {
         const Tutti__Cri__RuntimeCondition *condition = reply->status->conditions[i];
@@ -118,22 +118,22 @@ static const Tutti__Cri__RuntimeCondition *network_trouble(const Tutti__Cri__Sta
     return NULL;
 }
 
-static void status_seen(struct cri_op *op, const struct tt_err *err)
+static void status_done(struct cri_op *op, const struct tt_err *err)
 {
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     if (err != NULL) {
         cri_op_end(op, err);
         return;
     }
-    const Tutti__Cri__RuntimeCondition *trouble = network_trouble((const void *)op->cri.reply);
-    if (trouble != NULL) {
-        (void)TT_FAIL(&own, TT_EUNAVAILABLE,
+    const Tutti__Cri__RuntimeCondition *not_ready = network_not_ready((const void *)op->cri.reply);
+    if (not_ready != NULL) {
+        (void)TT_FAIL(&local_err, TT_EUNAVAILABLE,
                       "network is not ready: %s: %s (only hostNetwork pods can start)",
-                      trouble->reason, trouble->message);
-        cri_op_end(op, &own);
-    } else if (run_sandbox(op, &own) != TT_OK) {
-        cri_op_end(op, &own);
+                      not_ready->reason, not_ready->message);
+        cri_op_end(op, &local_err);
+    } else if (run_sandbox(op, &local_err) != TT_OK) {
+        cri_op_end(op, &local_err);
     }
 }
 
@@ -146,7 +146,7 @@ static int start_prepare(struct cri_op *op, struct tt_err *err)
     }
     Tutti__Cri__StatusRequest request;
     tutti__cri__status_request__init(&request);
-    op->next = status_seen;
+    op->next = status_done;
     return cri_op_first(op, CRI_RUNTIME "Status", &request.base,
                         &tutti__cri__status_response__descriptor, QUICK_MS, err);
 }
@@ -189,7 +189,7 @@ static int start_container(struct cri_op *op, struct tt_err *err)
 
 /* ---- stop and remove ---- */
 
-static void ended_or_missing(struct cri_op *op, const struct tt_err *err)
+static void done_ignore_missing(struct cri_op *op, const struct tt_err *err)
 {
     cri_op_end(op, is_missing(op, err) ? NULL : err);
 }
@@ -200,7 +200,7 @@ static int start_stop(struct cri_op *op, struct tt_err *err)
     tutti__cri__stop_container_request__init(&request);
     request.container_id = op->id;
     request.timeout = (int64_t)op->call->grace_s;
-    op->next = ended_or_missing;
+    op->next = done_ignore_missing;
     return cri_op_first(op, CRI_RUNTIME "StopContainer", &request.base,
                         &tutti__cri__empty__descriptor, op->call->grace_s * 1000u + STOP_SLACK_MS,
                         err);
@@ -211,7 +211,7 @@ static int start_by_id(struct cri_op *op, const char *path, struct tt_err *err)
     Tutti__Cri__ContainerId request;
     tutti__cri__container_id__init(&request);
     request.id = op->id;
-    op->next = ended_or_missing;
+    op->next = done_ignore_missing;
     return cri_op_first(op, path, &request.base, &tutti__cri__empty__descriptor, STEP_MS, err);
 }
 
@@ -224,7 +224,7 @@ static void sandbox_stopped(struct cri_op *op, const struct tt_err *err)
     Tutti__Cri__SandboxId request;
     tutti__cri__sandbox_id__init(&request);
     request.id = op->id;
-    op->next = ended_or_missing;
+    op->next = done_ignore_missing;
     cri_op_send(op, CRI_RUNTIME "RemovePodSandbox", &request.base, &tutti__cri__empty__descriptor,
                 STEP_MS);
 }
@@ -234,7 +234,7 @@ static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
     Tutti__Cri__SandboxId request;
     tutti__cri__sandbox_id__init(&request);
     request.id = op->id;
-    op->next = op->call->verb == RT_STOP_SANDBOX ? ended_or_missing : sandbox_stopped;
+    op->next = op->call->verb == RT_STOP_SANDBOX ? done_ignore_missing : sandbox_stopped;
     return cri_op_first(op, CRI_RUNTIME "StopPodSandbox", &request.base,
                         &tutti__cri__empty__descriptor, STEP_MS, err);
 }
@@ -245,19 +245,19 @@ static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
  * diagnostics and thousands may run at once. */
 static void executed(struct cri_op *op, const struct tt_err *err)
 {
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     if (err != NULL && err->code == TT_ETOOLARGE) {
-        (void)TT_FAIL(&own, TT_ETOOLARGE, "the command's output exceeds %d KiB",
+        (void)TT_FAIL(&local_err, TT_ETOOLARGE, "the command's output exceeds %d KiB",
                       EXEC_OUTPUT_MAX >> 10);
-        err = &own;
+        err = &local_err;
     }
     if (err == NULL) {
         const Tutti__Cri__ExecSyncResponse *reply = (const void *)op->cri.reply;
         const ProtobufCBinaryData *text =
             reply->stderr_.len > 0 ? &reply->stderr_ : &reply->stdout_;
-        size_t room = sizeof op->call->output - 1;
-        size_t skip = text->len > room ? text->len - room : 0;
+        size_t capacity = sizeof op->call->output - 1;
+        size_t skip = text->len > capacity ? text->len - capacity : 0;
         op->call->exit_code = reply->exit_code;
         if (text->len > 0) {
             memcpy(op->call->output, text->data + skip, text->len - skip);
@@ -293,7 +293,7 @@ static int send_pull(struct cri_op *op, struct tt_err *err);
 static int send_image_status(struct cri_op *op, struct tt_err *err);
 
 /* Records the image's ID and user: a UID, a name, or root if the image specifies neither. */
-static void take_image(struct rt_image *found, const Tutti__Cri__Image *image)
+static void store_image(struct rt_image *found, const Tutti__Cri__Image *image)
 {
     copy_id(found->id, image->id);
     found->uid = image->uid != NULL ? image->uid->value : 0;
@@ -301,39 +301,39 @@ static void take_image(struct rt_image *found, const Tutti__Cri__Image *image)
                    image->uid != NULL ? "" : image->username);
 }
 
-static void image_seen(struct cri_op *op, const struct tt_err *err)
+static void image_status_done(struct cri_op *op, const struct tt_err *err)
 {
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
     if (err != NULL) {
         cri_op_end(op, err);
     } else if (reply->image != NULL) {
-        take_image(&op->call->found, reply->image);
+        store_image(&op->call->found, reply->image);
         cri_op_end(op, NULL);
     } else if (op->call->pulled) {
-        (void)TT_FAIL(&own, TT_EBUSY, "image \"%s\" was removed after it was pulled",
+        (void)TT_FAIL(&local_err, TT_EBUSY, "image \"%s\" was removed after it was pulled",
                       op->call->image);
-        cri_op_end(op, &own);
+        cri_op_end(op, &local_err);
     } else if (op->call->policy == RT_IMAGE_NEVER) {
-        (void)TT_FAIL(&own, TT_ENOTFOUND,
+        (void)TT_FAIL(&local_err, TT_ENOTFOUND,
                       "Container image \"%s\" is not present with pull policy of Never",
                       op->call->image);
-        cri_op_end(op, &own);
-    } else if (send_pull(op, &own) != TT_OK) {
-        cri_op_end(op, &own);
+        cri_op_end(op, &local_err);
+    } else if (send_pull(op, &local_err) != TT_OK) {
+        cri_op_end(op, &local_err);
     }
 }
 
 static void pulled(struct cri_op *op, const struct tt_err *err)
 {
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err local_err;
+    tt_err_init(&local_err);
     op->call->pulled = err == NULL;
     if (err != NULL) {
         cri_op_end(op, err);
-    } else if (send_image_status(op, &own) != TT_OK) {
-        cri_op_end(op, &own);
+    } else if (send_image_status(op, &local_err) != TT_OK) {
+        cri_op_end(op, &local_err);
     }
 }
 
@@ -365,7 +365,7 @@ static int send_image_status(struct cri_op *op, struct tt_err *err)
     Tutti__Cri__ImageStatusRequest request;
     tutti__cri__image_status_request__init(&request);
     request.image = &image;
-    op->next = image_seen;
+    op->next = image_status_done;
     return cri_op_first(op, CRI_IMAGES "ImageStatus", &request.base,
                         &tutti__cri__image_status_response__descriptor, QUICK_MS, err);
 }
@@ -477,7 +477,7 @@ static const struct rt_driver_ops ops = {.start = driver_start,
                                          .network_dirs = driver_network_dirs,
                                          .close = driver_close};
 
-static void nothing(void *ctx)
+static void ignore_closed(void *ctx)
 {
     (void)ctx;
 }
@@ -505,7 +505,7 @@ int cri_driver_new(struct tt_loop *loop, const char *endpoint, struct rt_driver 
         config.connections_max = 1;
         r = tt_http_client_new(&config, &driver->event_client, err);
         if (r != TT_OK) {
-            tt_http_client_close(driver->client, nothing, NULL);
+            tt_http_client_close(driver->client, ignore_closed, NULL);
         }
     }
     if (r != TT_OK) {

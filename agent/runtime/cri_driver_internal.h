@@ -28,7 +28,7 @@ struct cri_driver {
     bool events_running;                 /* the event stream is open */
     bool events_native;        /* no GetContainerEvents; use containerd's stream */
     bool ready;                /* last reported; valid if has_reported */
-    bool said_condition;       /* the condition callback has been called */
+    bool has_reported;       /* the condition callback has been called */
     bool closing;              /* no new calls are started */
     bool poll_open;            /* the poll timer is open */
     int parts_open;            /* clients and timer still closing */

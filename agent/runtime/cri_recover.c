@@ -18,7 +18,7 @@ enum {
     TEXT_MAX = 1024, /* limit for a stored reason or message */
     LOG_SETTLES_MS = 1000,
     STATE_READY = 0, /* PodSandboxState */
-    STATE_ASK_AGAIN = -1,
+    STATE_REFETCH = -1,
 };
 
 struct detail {
@@ -52,7 +52,7 @@ struct recover {
     struct tt_err err;                       /* the first error */
 };
 
-static void fill(struct recover *recover);
+static void fetch_statuses(struct recover *recover);
 
 static void detail_clear(struct detail *detail)
 {
@@ -73,7 +73,7 @@ static struct detail *detail_of(struct cri_driver *driver, const char *id)
     struct detail *detail = tt_map_get(driver->details, tt_str_c(id));
     if (detail == NULL) {
         detail = TT_NEW(struct detail);
-        detail->state = STATE_ASK_AGAIN;
+        detail->state = STATE_REFETCH;
         if (tt_map_set(driver->details, tt_str_c(id), detail, NULL) != TT_OK) {
             tt_free(detail);
             return NULL;
@@ -104,7 +104,7 @@ static const Tutti__Cri__ListContainersResponse *container_list(const struct rec
 
 /* ---- finishing a round ---- */
 
-static void forget_old(struct recover *recover)
+static void evict_details(struct recover *recover)
 {
     size_t cursor = 0;
     struct tt_str id;
@@ -116,7 +116,7 @@ static void forget_old(struct recover *recover)
     }
 }
 
-static const char *keep(struct rt_snapshot *snapshot, const char *text)
+static const char *copy_string(struct rt_snapshot *snapshot, const char *text)
 {
     const char *copy = text ? tt_arena_strndup(snapshot->arena, text, strlen(text)) : "";
     return copy != NULL ? copy : "";
@@ -128,13 +128,13 @@ static uint64_t number(const char *text, uint64_t fallback)
     return text != NULL && tt_str_to_u64(tt_str_c(text), &value) ? value : fallback;
 }
 
-static bool is_ours(const Tutti__Cri__PodSandbox *item)
+static bool is_managed_sandbox(const Tutti__Cri__PodSandbox *item)
 {
     return lookup(item->labels, item->n_labels, CRI_LABEL_OWNER) != NULL &&
            lookup(item->labels, item->n_labels, CRI_LABEL_UID) != NULL && item->metadata != NULL;
 }
 
-static bool is_our_container(const Tutti__Cri__Container *item)
+static bool is_managed_container(const Tutti__Cri__Container *item)
 {
     return lookup(item->labels, item->n_labels, CRI_LABEL_OWNER) != NULL &&
            lookup(item->labels, item->n_labels, CRI_LABEL_UID) != NULL && item->metadata != NULL;
@@ -144,16 +144,16 @@ static void add_sandbox(struct recover *recover, struct rt_snapshot *snapshot,
                         const Tutti__Cri__PodSandbox *item)
 {
     const struct detail *detail = tt_map_get(recover->driver->details, tt_str_c(item->id));
-    if (!is_ours(item)) {
+    if (!is_managed_sandbox(item)) {
         return;
     }
     snapshot->sandboxes[snapshot->sandbox_count++] = (struct rt_sandbox){
-        .id = keep(snapshot, item->id),
-        .pod_uid = keep(snapshot, lookup(item->labels, item->n_labels, CRI_LABEL_UID)),
+        .id = copy_string(snapshot, item->id),
+        .pod_uid = copy_string(snapshot, lookup(item->labels, item->n_labels, CRI_LABEL_UID)),
         .attempt = item->metadata->attempt,
         .ready = item->state == STATE_READY,
-        .grace_s = number(lookup(item->annotations, item->n_annotations, CRI_NOTE_GRACE), 30),
-        .ip = keep(snapshot, detail != NULL ? detail->ip : NULL),
+        .grace_s = number(lookup(item->annotations, item->n_annotations, CRI_ANNOT_GRACE), 30),
+        .ip = copy_string(snapshot, detail != NULL ? detail->ip : NULL),
     };
 }
 
@@ -161,29 +161,29 @@ static void add_container(struct recover *recover, struct rt_snapshot *snapshot,
                           const Tutti__Cri__Container *item)
 {
     const struct detail *detail = tt_map_get(recover->driver->details, tt_str_c(item->id));
-    if (!is_our_container(item)) {
+    if (!is_managed_container(item)) {
         return;
     }
     struct rt_container *out = &snapshot->containers[snapshot->container_count++];
     *out = (struct rt_container){
-        .id = keep(snapshot, item->id),
-        .sandbox_id = keep(snapshot, item->pod_sandbox_id),
-        .pod_uid = keep(snapshot, lookup(item->labels, item->n_labels, CRI_LABEL_UID)),
-        .name = keep(snapshot, item->metadata->name),
+        .id = copy_string(snapshot, item->id),
+        .sandbox_id = copy_string(snapshot, item->pod_sandbox_id),
+        .pod_uid = copy_string(snapshot, lookup(item->labels, item->n_labels, CRI_LABEL_UID)),
+        .name = copy_string(snapshot, item->metadata->name),
         .attempt = item->metadata->attempt,
         .state = item->state >= RT_CREATED && item->state <= RT_EXITED ? (enum rt_state)item->state
                                                                        : RT_UNKNOWN,
-        .backoff_ms = number(lookup(item->annotations, item->n_annotations, CRI_NOTE_BACKOFF), 0),
+        .backoff_ms = number(lookup(item->annotations, item->n_annotations, CRI_ANNOT_BACKOFF), 0),
         .reason = "",
         .message = "",
-        .image_ref = keep(snapshot, item->image_ref),
+        .image_ref = copy_string(snapshot, item->image_ref),
     };
     if (detail != NULL && detail->valid) {
         out->started_ms = detail->started_ms;
         out->finished_ms = detail->finished_ms;
         out->exit_code = detail->exit_code;
-        out->reason = keep(snapshot, detail->reason);
-        out->message = keep(snapshot, detail->message);
+        out->reason = copy_string(snapshot, detail->reason);
+        out->message = copy_string(snapshot, detail->message);
     }
 }
 
@@ -203,8 +203,8 @@ static void finish(struct recover *recover)
             add_container(recover, snapshot, containers->containers[i]);
         }
         if (snapshot != NULL) {
-            rt_snapshot_seal(snapshot);
-            forget_old(recover);
+            rt_snapshot_sort(snapshot);
+            evict_details(recover);
         }
     }
     tt_unary_fini(&recover->sandboxes);
@@ -221,7 +221,7 @@ static char *short_text(const char *text)
     return tt_xstrndup(text, strnlen(text, TEXT_MAX));
 }
 
-static void take_container(struct detail *detail, const Tutti__Cri__ContainerStatus *status)
+static void store_container(struct detail *detail, const Tutti__Cri__ContainerStatus *status)
 {
     int32_t state = status->state;
     detail_clear(detail);
@@ -232,21 +232,21 @@ static void take_container(struct detail *detail, const Tutti__Cri__ContainerSta
     detail->exit_code = status->exit_code;
     detail->reason = short_text(status->reason);
     if (state == RT_EXITED) {
-        const char *file = lookup(status->annotations, status->n_annotations, CRI_NOTE_MESSAGE);
+        const char *file = lookup(status->annotations, status->n_annotations, CRI_ANNOT_MESSAGE);
         bool log = status->exit_code != 0 &&
-                   lookup(status->annotations, status->n_annotations, CRI_NOTE_MESSAGE_LOG) != NULL;
-        detail->message = last_words(file, log ? status->log_path : NULL);
+                   lookup(status->annotations, status->n_annotations, CRI_ANNOT_MESSAGE_LOG) != NULL;
+        detail->message = termination_message_read(file, log ? status->log_path : NULL);
         /* The runtime may still be writing the log of a container that just exited: refetch. */
         bool is_fresh =
             tt_clock_wall_ms(tt_clock_real()) < (uint64_t)detail->finished_ms + LOG_SETTLES_MS;
-        detail->state = log && is_fresh ? STATE_ASK_AGAIN : state;
+        detail->state = log && is_fresh ? STATE_REFETCH : state;
     }
     if (detail->message == NULL) {
         detail->message = short_text(status->message);
     }
 }
 
-static void take_sandbox(struct detail *detail, const Tutti__Cri__PodSandboxStatus *status)
+static void store_sandbox(struct detail *detail, const Tutti__Cri__PodSandboxStatus *status)
 {
     detail_clear(detail);
     detail->state = status->state;
@@ -261,22 +261,22 @@ static void status_done(struct tt_unary *cri, const struct tt_err *err)
     if (err == NULL && cri->reply_type == &tutti__cri__container_status_response__descriptor) {
         const Tutti__Cri__ContainerStatusResponse *reply = (const void *)cri->reply;
         if (reply->status != NULL) {
-            take_container(status->detail, reply->status);
+            store_container(status->detail, reply->status);
         }
     } else if (err == NULL) {
         const Tutti__Cri__PodSandboxStatusResponse *reply = (const void *)cri->reply;
         if (reply->status != NULL) {
-            take_sandbox(status->detail, reply->status);
+            store_sandbox(status->detail, reply->status);
         }
     } else if (cri->grpc.status != TT_GRPC_NOT_FOUND && recover->err.code == TT_OK) {
         recover->err = *err;
     }
     tt_unary_fini(cri);
     recover->busy[status - recover->status] = false;
-    fill(recover);
+    fetch_statuses(recover);
 }
 
-static void ask_status(struct recover *recover, size_t slot, const char *id, bool sandbox)
+static void fetch_status(struct recover *recover, size_t slot, const char *id, bool sandbox)
 {
     struct status_call *status = &recover->status[slot];
     Tutti__Cri__SandboxId request; /* both requests have the same layout */
@@ -300,7 +300,7 @@ static void ask_status(struct recover *recover, size_t slot, const char *id, boo
 }
 
 /* Marks `id` as listed in this round. Returns true if its status must be fetched. */
-static bool is_new(struct recover *recover, const char *id, int32_t state)
+static bool needs_status(struct recover *recover, const char *id, int32_t state)
 {
     struct detail *detail = detail_of(recover->driver, id);
     if (detail == NULL) {
@@ -317,14 +317,14 @@ static const char *next_unknown(struct recover *recover, bool *ret_sandbox)
     const Tutti__Cri__ListContainersResponse *containers = container_list(recover);
     while (recover->next_sandbox < sandboxes->n_items) {
         const Tutti__Cri__PodSandbox *item = sandboxes->items[recover->next_sandbox++];
-        if (is_ours(item) && is_new(recover, item->id, item->state)) {
+        if (is_managed_sandbox(item) && needs_status(recover, item->id, item->state)) {
             *ret_sandbox = true;
             return item->id;
         }
     }
     while (recover->next_container < containers->n_containers) {
         const Tutti__Cri__Container *item = containers->containers[recover->next_container++];
-        if (is_our_container(item) && is_new(recover, item->id, item->state)) {
+        if (is_managed_container(item) && needs_status(recover, item->id, item->state)) {
             *ret_sandbox = false;
             return item->id;
         }
@@ -332,7 +332,7 @@ static const char *next_unknown(struct recover *recover, bool *ret_sandbox)
     return NULL;
 }
 
-static void fill(struct recover *recover)
+static void fetch_statuses(struct recover *recover)
 {
     bool any = false;
     for (size_t slot = 0; slot < PARALLEL_MAX; slot++) {
@@ -341,7 +341,7 @@ static void fill(struct recover *recover)
                              ? NULL
                              : next_unknown(recover, &sandbox);
         if (id != NULL) {
-            ask_status(recover, slot, id, sandbox);
+            fetch_status(recover, slot, id, sandbox);
         }
         any = any || recover->busy[slot];
     }
@@ -360,7 +360,7 @@ static void containers_listed(struct tt_unary *cri, const struct tt_err *err)
         finish(recover);
         return;
     }
-    fill(recover);
+    fetch_statuses(recover);
 }
 
 static void sandboxes_listed(struct tt_unary *cri, const struct tt_err *err)

@@ -14,7 +14,7 @@ static void opened(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, err);
 }
 
-static int ask(struct cri_op *op, const char *path, const ProtobufCMessage *request,
+static int request_url(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                struct tt_err *err)
 {
     op->next = opened;
@@ -36,10 +36,10 @@ static int start_exec(struct cri_op *op, struct tt_err *err)
         request.cmd[request.n_cmd++] = cri_text(call->command[i]);
     }
     request.tty = call->session.has_tty;
-    request.stdin_ = call->session.wants_in;
-    request.stdout_ = call->session.wants_out;
-    request.stderr_ = call->session.wants_errors;
-    return ask(op, CRI_RUNTIME "Exec", &request.base, err);
+    request.stdin_ = call->session.has_stdin;
+    request.stdout_ = call->session.has_stdout;
+    request.stderr_ = call->session.has_stderr;
+    return request_url(op, CRI_RUNTIME "Exec", &request.base, err);
 }
 
 static int start_attach(struct cri_op *op, struct tt_err *err)
@@ -49,10 +49,10 @@ static int start_attach(struct cri_op *op, struct tt_err *err)
     tutti__cri__attach_request__init(&request);
     request.container_id = op->id;
     request.tty = session->has_tty;
-    request.stdin_ = session->wants_in;
-    request.stdout_ = session->wants_out;
-    request.stderr_ = session->wants_errors;
-    return ask(op, CRI_RUNTIME "Attach", &request.base, err);
+    request.stdin_ = session->has_stdin;
+    request.stdout_ = session->has_stdout;
+    request.stderr_ = session->has_stderr;
+    return request_url(op, CRI_RUNTIME "Attach", &request.base, err);
 }
 
 static int start_ports(struct cri_op *op, struct tt_err *err)
@@ -61,7 +61,7 @@ static int start_ports(struct cri_op *op, struct tt_err *err)
         request; /* the client specifies a port per stream */
     tutti__cri__port_forward_request__init(&request);
     request.pod_sandbox_id = op->id;
-    return ask(op, CRI_RUNTIME "PortForward", &request.base, err);
+    return request_url(op, CRI_RUNTIME "PortForward", &request.base, err);
 }
 
 int cri_session_start(struct cri_op *op, struct tt_err *err)

@@ -12,12 +12,12 @@
 
 enum { POLL_MS = 3000, FIRST_POLL_MS = 1, VERSION_MS = 5000 };
 
-static void tell(struct cri_driver *driver, bool ready, const char *reason)
+static void report_condition(struct cri_driver *driver, bool ready, const char *reason)
 {
-    if (driver->said_condition && driver->ready == ready) {
+    if (driver->has_reported && driver->ready == ready) {
         return;
     }
-    driver->said_condition = true;
+    driver->has_reported = true;
     driver->ready = ready;
     driver->events.condition(driver->events.ctx, ready, reason);
 }
@@ -76,16 +76,16 @@ static void start_events(struct cri_driver *driver)
 
 /* ---- health ---- */
 
-static void tell_trouble(struct cri_driver *driver, const struct tt_err *err)
+static void report_unready(struct cri_driver *driver, const struct tt_err *err)
 {
     char text[256];
     (void)tt_err_format(err, text, sizeof text); /* truncation is acceptable */
-    tell(driver, false, text);
+    report_condition(driver, false, text);
 }
 
-static void tell_answer(struct cri_driver *driver)
+static void report_ready(struct cri_driver *driver)
 {
-    tell(driver, true, "");
+    report_condition(driver, true, "");
     if (!driver->events_running) {
         start_events(driver);
     }
@@ -116,14 +116,14 @@ static void dirs_done(struct tt_unary *cri, const struct tt_err *err)
     driver->version_running = false;
     if (!driver->closing && err == NULL) {
         read_dirs(driver, (const void *)cri->reply);
-        tell_answer(driver);
+        report_ready(driver);
     } else if (!driver->closing) {
-        tell_trouble(driver, err);
+        report_unready(driver, err);
     }
     tt_unary_fini(cri);
 }
 
-static void ask_dirs(struct cri_driver *driver)
+static void fetch_dirs(struct cri_driver *driver)
 {
     Tutti__Cri__StatusRequest request;
     tutti__cri__status_request__init(&request);
@@ -136,7 +136,7 @@ static void ask_dirs(struct cri_driver *driver)
                        VERSION_MS, &err) == TT_OK) {
         driver->version_running = true;
     } else {
-        tell_trouble(driver, &err);
+        report_unready(driver, &err);
     }
 }
 
@@ -149,7 +149,7 @@ static void version_done(struct tt_unary *cri, const struct tt_err *err)
         return;
     }
     if (err != NULL) {
-        tell_trouble(driver, err);
+        report_unready(driver, err);
         tt_unary_fini(cri);
         return;
     }
@@ -158,9 +158,9 @@ static void version_done(struct tt_unary *cri, const struct tt_err *err)
                    reply->runtime_version);
     tt_unary_fini(cri);
     if (driver->ready) {
-        tell_answer(driver);
+        report_ready(driver);
     } else {
-        ask_dirs(driver);
+        fetch_dirs(driver);
     }
 }
 
@@ -182,7 +182,7 @@ static void poll_fired(struct tt_timer *timer)
                        VERSION_MS, &err) == TT_OK) {
         driver->version_running = true;
     } else {
-        tell(driver, false, tt_err_cause(&err));
+        report_condition(driver, false, tt_err_cause(&err));
     }
 }
 

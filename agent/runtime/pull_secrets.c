@@ -54,11 +54,11 @@ static struct tt_str decode(const struct search *search, struct tt_str text)
 static void consider(struct search *search, struct tt_str key, yyjson_val *entry)
 {
     struct tt_str registry = registry_of(key);
-    bool is_its = tt_str_starts(search->image, registry) && search->image.len > registry.len &&
+    bool matches = tt_str_starts(search->image, registry) && search->image.len > registry.len &&
                   search->image.ptr[registry.len] == '/';
     struct tt_str user = tt_json_get_str(entry, "username");
     struct tt_str password = tt_json_get_str(entry, "password");
-    if (!is_its || registry.len <= search->best) {
+    if (!matches || registry.len <= search->best) {
         return;
     }
     if (user.len == 0) {
@@ -72,7 +72,7 @@ static void consider(struct search *search, struct tt_str key, yyjson_val *entry
     search->auth->password = copy(search, password);
 }
 
-static void look_into(struct search *search, yyjson_val *secret)
+static void search_secret(struct search *search, yyjson_val *secret)
 {
     yyjson_val *data = yyjson_obj_get(secret, "data");
     yyjson_val *config = yyjson_obj_get(data, ".dockerconfigjson");
@@ -116,7 +116,7 @@ int pull_secrets_find(const struct env_context *context, const char *image, stru
         if (r != TT_OK) {
             return r;
         }
-        look_into(&search, secret);
+        search_secret(&search, secret);
     }
     return TT_OK;
 }

@@ -82,8 +82,8 @@ enum rt_session_kind {
 };
 struct rt_session {
     enum rt_session_kind kind;
-    bool wants_in, wants_out, has_tty; /* EXEC, ATTACH */
-    bool wants_errors;                 /* EXEC, ATTACH; never with a TTY */
+    bool has_stdin, has_stdout, has_tty; /* EXEC, ATTACH */
+    bool has_stderr;                 /* EXEC, ATTACH; never with a TTY */
 };
 enum rt_image_policy { RT_IMAGE_NEVER, RT_IMAGE_IF_NOT_PRESENT, RT_IMAGE_ALWAYS };
 

@@ -55,7 +55,7 @@ static int compare_containers(const void *a, const void *b)
     return order != 0 ? order : newest_first(x->attempt, y->attempt);
 }
 
-void rt_snapshot_seal(struct rt_snapshot *snapshot)
+void rt_snapshot_sort(struct rt_snapshot *snapshot)
 {
     qsort(snapshot->sandboxes, snapshot->sandbox_count, sizeof *snapshot->sandboxes,
           compare_sandboxes);

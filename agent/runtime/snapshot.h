@@ -55,7 +55,7 @@ struct rt_pod {
  * then call rt_snapshot_sort. */
 struct rt_snapshot *rt_snapshot_new(size_t sandbox_count, size_t container_count,
                                     struct tt_err *err);
-void rt_snapshot_seal(struct rt_snapshot *snapshot);
+void rt_snapshot_sort(struct rt_snapshot *snapshot);
 void rt_snapshot_free(struct rt_snapshot *snapshot);
 /* Returns the part of `snapshot` for the pod `uid`. The result is empty if `snapshot` is NULL. */
 struct rt_pod rt_snapshot_pod(const struct rt_snapshot *snapshot, struct tt_str uid);

@@ -24,7 +24,7 @@ static bool is_ports(const struct channels *channels)
 
 /* ---- handshake ---- */
 
-static const char *choose(struct tt_str offered, bool is_ports)
+static const char *choose_protocol(struct tt_str offered, bool is_ports)
 {
     static const char *const commands[] = {"v5.channel.k8s.io", "v4.channel.k8s.io"};
     static const char *const ports[] = {PORTS_PROTOCOL};
@@ -49,7 +49,7 @@ bool channels_init(struct channels *channels, const struct tt_http_request *requ
     channels->session = *session;
     channels->protocol =
         is_websocket && key.len > 0
-            ? choose(tt_http_handshake(request, "sec-websocket-protocol"), is_ports(channels))
+            ? choose_protocol(tt_http_handshake(request, "sec-websocket-protocol"), is_ports(channels))
             : NULL;
     if (channels->protocol == NULL) {
         return false;
@@ -70,11 +70,11 @@ static size_t begin(void *filter, struct tt_buf *to_tunnel, struct tt_http_heade
                                                      "resize"};
     struct channels *channels = filter;
     const struct rt_session *session = &channels->session;
-    const bool wanted[CHANNEL_COUNT] = {session->wants_in, session->wants_out,
-                                        session->wants_errors, true, session->has_tty};
+    const bool requested[CHANNEL_COUNT] = {session->has_stdin, session->has_stdout,
+                                        session->has_stderr, true, session->has_tty};
     for (unsigned i = 0; i < CHANNEL_COUNT && !is_ports(channels); i++) {
         const struct tt_http_header header = {TT_STR("streamtype"), tt_str_c(types[i])};
-        if (wanted[i]) {
+        if (requested[i]) {
             tt_spdy_open(&channels->spdy, stream_of(i), &header, 1, to_tunnel);
         }
     }
@@ -88,40 +88,40 @@ static size_t begin(void *filter, struct tt_buf *to_tunnel, struct tt_http_heade
 /* ---- from the client ---- */
 
 /* Selects the stream for the current message from `channel`, its first byte. */
-static int take_channel(struct channels *channels, unsigned channel)
+static int select_channel(struct channels *channels, unsigned channel)
 {
     const struct rt_session *session = &channels->session;
     bool is_v5 = strcmp(channels->protocol, "v5.channel.k8s.io") == 0;
-    channels->is_end = is_v5 && channel == CHANNEL_CLOSE;
-    channels->stream = (channel == CHANNEL_IN && session->wants_in) ||
+    channels->is_close = is_v5 && channel == CHANNEL_CLOSE;
+    channels->stream = (channel == CHANNEL_IN && session->has_stdin) ||
                                (channel == CHANNEL_SIZE && session->has_tty)
                            ? stream_of(channel)
                            : 0;
-    return channels->is_end || channels->stream != 0 ? TT_OK : TT_EPROTO;
+    return channels->is_close || channels->stream != 0 ? TT_OK : TT_EPROTO;
 }
 
-static int take_message(struct channels *channels, const struct tt_websocket_piece *piece,
+static int handle_message(struct channels *channels, const struct tt_websocket_chunk *chunk,
                         struct tt_buf *to_tunnel)
 {
-    struct tt_str bytes = piece->bytes;
+    struct tt_str bytes = chunk->bytes;
     if (is_ports(channels)) {
         tt_buf_str(to_tunnel, bytes);
         return TT_OK;
     }
-    if (piece->is_first && bytes.len == 0) {
+    if (chunk->is_first && bytes.len == 0) {
         return TT_OK; /* kubectl's keepalive */
     }
-    if (piece->is_first) {
-        int r = take_channel(channels, (uint8_t)bytes.ptr[0]);
+    if (chunk->is_first) {
+        int r = select_channel(channels, (uint8_t)bytes.ptr[0]);
         bytes = tt_str_skip(bytes, 1);
         if (r != TT_OK) {
             return r;
         }
     }
-    if (channels->is_end && bytes.len > 0) {
-        channels->is_end = false;
+    if (channels->is_close && bytes.len > 0) {
+        channels->is_close = false;
         channels->stream = 0; /* ignore the rest of the message */
-        if (bytes.ptr[0] == CHANNEL_IN && channels->session.wants_in) {
+        if (bytes.ptr[0] == CHANNEL_IN && channels->session.has_stdin) {
             tt_spdy_data(stream_of(CHANNEL_IN), TT_STR(""), true, to_tunnel);
         }
     } else if (bytes.len > 0 && channels->stream != 0) {
@@ -134,16 +134,16 @@ static int from_client(void *filter, struct tt_str bytes, struct tt_buf *to_tunn
                        struct tt_buf *to_client)
 {
     struct channels *channels = filter;
-    struct tt_websocket_piece piece;
+    struct tt_websocket_chunk chunk;
     int r = TT_OK;
-    while (r == TT_OK && tt_websocket_next(&channels->socket, &bytes, &piece, &r)) {
-        if (piece.kind == TT_WEBSOCKET_CLOSE) {
+    while (r == TT_OK && tt_websocket_next(&channels->socket, &bytes, &chunk, &r)) {
+        if (chunk.kind == TT_WEBSOCKET_CLOSE) {
             return TT_ECLOSED;
         }
-        if (piece.kind == TT_WEBSOCKET_PING) {
-            tt_websocket_put(to_client, TT_WEBSOCKET_PONG, TT_STR(""), piece.bytes);
-        } else if (piece.kind != TT_WEBSOCKET_PONG) {
-            r = take_message(channels, &piece, to_tunnel);
+        if (chunk.kind == TT_WEBSOCKET_PING) {
+            tt_websocket_put(to_client, TT_WEBSOCKET_PONG, TT_STR(""), chunk.bytes);
+        } else if (chunk.kind != TT_WEBSOCKET_PONG) {
+            r = handle_message(channels, &chunk, to_tunnel);
         }
     }
     return r;

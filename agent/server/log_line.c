@@ -62,11 +62,11 @@ static void put_record(struct log_filter *filter, struct tt_str record, struct t
     filter->in_line = !line.is_full;
 }
 
-void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t room,
+void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limit,
                     struct tt_buf *out)
 {
     size_t start = out->len;
-    while (out->len - start < room && !log_filter_is_full(filter)) {
+    while (out->len - start < limit && !log_filter_is_full(filter)) {
         ptrdiff_t end = tt_str_find(*input, '\n');
         size_t used = end < 0 ? input->len : (size_t)end;
         if (end < 0 && input->len < LOG_RECORD_MAX) {

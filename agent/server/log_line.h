@@ -31,7 +31,7 @@ struct log_filter {
  * has appended `limit` bytes or reached bytes_max. An unterminated record is split at
  * LOG_RECORD_MAX. */
 enum { LOG_RECORD_MAX = 128 << 10 };
-void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t room,
+void log_filter_run(struct log_filter *filter, struct tt_str *input, size_t limit,
                     struct tt_buf *out);
 bool log_filter_is_full(const struct log_filter *filter); /* bytes_max was reached */
 

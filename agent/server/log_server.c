@@ -83,11 +83,11 @@ static bool open_log(struct stream *stream)
 /* Reports whether the log's path now refers to a different file. */
 static bool is_rotated(const struct stream *stream)
 {
-    struct stat mine;
+    struct stat opened;
     struct stat named;
-    return fstat(stream->fd, &mine) == 0 &&
+    return fstat(stream->fd, &opened) == 0 &&
            fstatat(stream->server->logs_fd, stream->path, &named, AT_SYMLINK_NOFOLLOW) == 0 &&
-           (mine.st_ino != named.st_ino || mine.st_dev != named.st_dev);
+           (opened.st_ino != named.st_ino || opened.st_dev != named.st_dev);
 }
 
 /* ---- streams ---- */
@@ -147,7 +147,7 @@ static void filter(struct stream *stream)
 }
 
 /* Reports whether the stream follows an instance that is still running. */
-static bool goes_on(struct stream *stream)
+static bool may_grow(struct stream *stream)
 {
     struct sync_log now;
     return stream->follow &&
@@ -180,7 +180,7 @@ static void pump(struct stream *stream)
     }
     while (!log_filter_is_full(&stream->filter)) { /* until the connection is full */
         /* Check before reading, so that an exiting container's last output is not missed. */
-        bool more = goes_on(stream);
+        bool more = may_grow(stream);
         size_t size = fill(stream);
         filter(stream);
         if (!flush(stream)) {
@@ -315,7 +315,7 @@ static void on_request(void *ctx, struct tt_http_exchange *ex, const struct tt_u
     struct tt_err err;
     tt_err_init(&err);
     if (check(server, request, &err) != TT_OK) {
-        port_refuse(ex, &err);
+        port_respond_error(ex, &err);
         return;
     }
     struct stream *stream = TT_NEW(struct stream);
@@ -332,7 +332,7 @@ static void on_request(void *ctx, struct tt_http_exchange *ex, const struct tt_u
     }
     if (r != TT_OK) {
         stream_free(stream);
-        port_refuse(ex, &err);
+        port_respond_error(ex, &err);
         return;
     }
     begin(stream);

@@ -6,7 +6,7 @@
 
 enum {
     CONNECTIONS_MAX = 512, /* each session uses one */
-    STRANGERS_MAX = 256,
+    UNAUTHENTICATED_MAX = 256,
     BODY_SIZE_MAX = 1024, /* no request has a body */
     DRAIN_MS = 500,
 };
@@ -22,15 +22,15 @@ static const struct port_service *find_service(const struct port *port,
                                                const struct tt_http_exchange *ex)
 {
     const struct port_service *services = port->config.services;
-    for (size_t i = 0; i < PORT_SERVICES_MAX && services[i].below != NULL; i++) {
-        if (tt_str_starts(tt_http_request(ex)->path, tt_str_c(services[i].below))) {
+    for (size_t i = 0; i < PORT_SERVICES_MAX && services[i].prefix != NULL; i++) {
+        if (tt_str_starts(tt_http_request(ex)->path, tt_str_c(services[i].prefix))) {
             return &services[i];
         }
     }
     return NULL;
 }
 
-void port_refuse(struct tt_http_exchange *ex, const struct tt_err *err)
+void port_respond_error(struct tt_http_exchange *ex, const struct tt_err *err)
 {
     tt_http_respond_text(ex, tt_err_http_status(err->code), "text/plain",
                          tt_str_c(tt_err_cause(err)));
@@ -57,7 +57,7 @@ static void on_request(void *ctx, struct tt_http_exchange *ex)
         r = tt_uri_path_split(tt_http_request(ex)->path, tt_http_arena(ex), &path, &err);
     }
     if (r != TT_OK) {
-        port_refuse(ex, &err);
+        port_respond_error(ex, &err);
         return;
     }
     service->request(service->ctx, ex, &path);
@@ -82,7 +82,7 @@ int port_new(const struct port_config *config, struct port **ret_port, struct tt
         /* The only clients are the cluster's servers, which send no bodies. */
         .limits = {.connections_max = CONNECTIONS_MAX,
                    .connections_per_client_max = CONNECTIONS_MAX,
-                   .strangers_max = STRANGERS_MAX,
+                   .unauth_max = UNAUTHENTICATED_MAX,
                    .body_size_max = BODY_SIZE_MAX},
         .handler = {.request = on_request, .cancelled = on_cancelled, .ctx = port}};
     int r = tt_http_server_new(&http, &port->http, err);
@@ -120,7 +120,7 @@ void port_close(struct port *port, void (*closed)(void *ctx), void *ctx)
     const struct port_service *services = port->config.services;
     port->closed = closed;
     port->closed_ctx = ctx;
-    for (size_t i = 0; i < PORT_SERVICES_MAX && services[i].below != NULL; i++) {
+    for (size_t i = 0; i < PORT_SERVICES_MAX && services[i].prefix != NULL; i++) {
         services[i].drain(services[i].ctx);
     }
     tt_http_server_stop(port->http, DRAIN_MS, http_closed, port);

@@ -16,7 +16,7 @@
 enum { PORT_SERVICES_MAX = 8 };
 
 struct port_service {
-    const char *below; /* e.g. "/containerLogs/" */
+    const char *prefix; /* e.g. "/containerLogs/" */
     /* Handles a request. `path` is its split path, including the service's own segment. */
     void (*request)(void *ctx, struct tt_http_exchange *ex, const struct tt_uri_path *path);
     /* Called if the client disconnects before the response is complete; `ex` is then invalid. */
@@ -40,6 +40,6 @@ void port_recheck(struct port *port);
 /* Closes and frees the port. The services must stay valid until `closed` is called. */
 void port_close(struct port *port, void (*closed)(void *ctx), void *ctx);
 /* Responds with the error's message and the HTTP status for its code. */
-void port_refuse(struct tt_http_exchange *ex, const struct tt_err *err);
+void port_respond_error(struct tt_http_exchange *ex, const struct tt_err *err);
 
 #endif

@@ -34,17 +34,17 @@ static bool is_true(struct tt_str value)
 }
 
 /* Applies one parameter. Unknown ones are ignored, including `container`, which is in the path. */
-static int take(struct session_query *query, const char **words, struct tt_str name,
+static int apply_parameter(struct session_query *query, const char **words, struct tt_str name,
                 struct tt_str value, struct tt_arena *arena, struct tt_err *err)
 {
     struct rt_session *session = &query->session;
     char *word = NULL;
     if (tt_str_eq_c(name, "stdin")) {
-        session->wants_in = is_true(value);
+        session->has_stdin = is_true(value);
     } else if (tt_str_eq_c(name, "stdout")) {
-        session->wants_out = is_true(value);
+        session->has_stdout = is_true(value);
     } else if (tt_str_eq_c(name, "stderr")) {
-        session->wants_errors = is_true(value);
+        session->has_stderr = is_true(value);
     } else if (tt_str_eq_c(name, "tty")) {
         session->has_tty = is_true(value);
     } else if (tt_str_eq_c(name, "command") && session->kind == RT_SESSION_EXEC) {
@@ -65,7 +65,7 @@ static int check(const struct session_query *query, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST,
                        "you must specify at least one command for the container");
     }
-    return session->wants_in || session->wants_out || session->wants_errors
+    return session->has_stdin || session->has_stdout || session->has_stderr
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST,
                          "you must specify at least 1 of stdin, stdout, stderr");
@@ -83,13 +83,13 @@ int session_query_parse(struct tt_str query, struct tt_arena *arena,
     while (query.len > 0 && tt_str_cut(&query, '&', &value)) {
         struct tt_str name;
         int r =
-            tt_str_cut(&value, '=', &name) ? take(&result, words, name, value, arena, err) : TT_OK;
+            tt_str_cut(&value, '=', &name) ? apply_parameter(&result, words, name, value, arena, err) : TT_OK;
         if (r != TT_OK) {
             return r;
         }
     }
     result.command = words;
-    result.session.wants_errors = result.session.wants_errors && !result.session.has_tty;
+    result.session.has_stderr = result.session.has_stderr && !result.session.has_tty;
     int r = check(&result, err);
     if (r == TT_OK) {
         *ret_query = result;

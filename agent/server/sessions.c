@@ -31,7 +31,7 @@ struct session {
     struct rt_call call;           /* RT_SESSION; ctx is this */
     struct tt_http_splice *splice; /* NULL until connected */
     struct channels channels;      /* WebSocket translation; zeroed if unused */
-    bool is_asking;                /* the runtime call is in flight */
+    bool is_opening;                /* the runtime call is in flight */
     bool is_accepted;              /* 101 has been sent to the client */
 };
 
@@ -53,23 +53,23 @@ static void session_free(struct session *session)
 }
 
 /* Detaches the session from its exchange, and frees it unless a runtime call is in flight. */
-static void leave(struct session *session)
+static void detach(struct session *session)
 {
     session->ex = NULL;
     if (session->splice != NULL) {
         tt_http_splice_drop(session->splice);
     }
-    if (!session->is_asking) {
+    if (!session->is_opening) {
         session_free(session);
     }
 }
 
-static void refuse(struct session *session, const struct tt_err *err)
+static void reject(struct session *session, const struct tt_err *err)
 {
     struct tt_http_exchange *ex = session->ex;
     tt_http_set_user(ex, NULL);
-    leave(session);
-    port_refuse(ex, err);
+    detach(session);
+    port_respond_error(ex, err);
 }
 
 /* ---- streaming ---- */
@@ -102,10 +102,10 @@ static void runtime_ended(void *ctx, const struct tt_err *err)
     struct tt_http_exchange *ex = session->ex;
     session->splice = NULL;
     if (!session->is_accepted) {
-        refuse(session, err);
+        reject(session, err);
         return;
     }
-    leave(session);
+    detach(session);
     tt_http_set_user(ex, NULL);
     if (err != NULL) {
         tt_http_stream_abort(ex);
@@ -120,7 +120,7 @@ static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunne
                      struct tt_err *err)
 {
     struct tt_str rest = tt_str_c(url);
-    struct tt_str place;
+    struct tt_str authority;
     if (!tt_str_starts(rest, TT_STR("http://"))) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
                        "the container runtime's streaming URL \"%s\" is not plain HTTP: set enable_tls_streaming = false in its configuration",
@@ -128,8 +128,8 @@ static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunne
     }
     rest = tt_str_skip(rest, 7);
     ptrdiff_t slash = tt_str_find(rest, '/');
-    place = tt_str_head(rest, slash < 0 ? rest.len : (size_t)slash);
-    TT_AUTO_FREE char *text = tt_str_xdup(place);
+    authority = tt_str_head(rest, slash < 0 ? rest.len : (size_t)slash);
+    TT_AUTO_FREE char *text = tt_str_xdup(authority);
     int r = tt_host_port(text, host, HOST_SIZE, &tunnel->port, err);
     tunnel->host = host;
     tunnel->path = slash < 0 ? TT_STR("/") : tt_str_skip(rest, (size_t)slash);
@@ -137,7 +137,7 @@ static int parse_url(const char *url, char host[HOST_SIZE], struct tt_http_tunne
 }
 
 /* Connects the client to the runtime's streaming server, translating the protocol if necessary. */
-static int join_runtime(struct session *session, struct tt_err *err)
+static int connect_runtime(struct session *session, struct tt_err *err)
 {
     const struct rt_call *call = &session->call;
     bool is_ports = call->session.kind == RT_SESSION_PORTS;
@@ -161,31 +161,31 @@ static int join_runtime(struct session *session, struct tt_err *err)
                                              &session->splice, err);
 }
 
-static void runtime_answered(struct rt_call *call, const struct tt_err *cause)
+static void url_received(struct rt_call *call, const struct tt_err *cause)
 {
     struct session *session = call->ctx;
     struct tt_err err;
     tt_err_init(&err);
-    session->is_asking = false;
+    session->is_opening = false;
     if (session->ex == NULL) {
         session_free(session);
         return;
     }
     if (cause != NULL) {
-        refuse(session, cause);
+        reject(session, cause);
         return;
     }
-    if (join_runtime(session, &err) != TT_OK) {
-        refuse(session, &err);
+    if (connect_runtime(session, &err) != TT_OK) {
+        reject(session, &err);
     }
 }
 
 /* Checks the session limit. The count already includes the new session. */
-static int check_room(const struct sessions *sessions, size_t most, struct tt_err *err)
+static int check_limit(const struct sessions *sessions, size_t limit, struct tt_err *err)
 {
-    return sessions->count <= most
+    return sessions->count <= limit
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "this node's limit of %zu sessions is reached", most);
+               : TT_FAIL(err, TT_EBUSY, "this node's limit of %zu sessions is reached", limit);
 }
 
 /* ---- /connect ---- */
@@ -201,7 +201,7 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
         return TT_FAIL(err, TT_EBADREQUEST, "expected an upgrade request for /connect/NAMESPACE/POD/PORT");
     }
     const struct sync_target target = {.namespace = path->segment[1], .pod = path->segment[2]};
-    int r = check_room(sessions, REQUESTS_MAX, err);
+    int r = check_limit(sessions, REQUESTS_MAX, err);
     r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
     if (r == TT_OK && session->target.address[0] == '\0') {
         r = TT_FAIL(err, TT_EUNAVAILABLE, "pod %.*s has no address yet", TT_STR_ARG(target.pod));
@@ -233,7 +233,7 @@ static int open_session(struct session *session, enum rt_session_kind kind,
     const struct sync_target target = {.namespace = path->segment[1],
                                        .pod = path->segment[2],
                                        .container = has_container ? path->segment[3] : TT_STR("")};
-    int r = check_room(sessions, SESSIONS_MAX, err);
+    int r = check_limit(sessions, SESSIONS_MAX, err);
     r = r != TT_OK ? r
                    : session_query_parse(request->query, tt_http_arena(session->ex), &query, err);
     r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
@@ -242,17 +242,17 @@ static int open_session(struct session *session, enum rt_session_kind kind,
     }
     if (kind == RT_SESSION_ATTACH) { /* the container's TTY setting overrides the client's */
         query.session.has_tty = session->target.has_tty;
-        query.session.wants_errors = query.session.wants_errors && !session->target.has_tty;
+        query.session.has_stderr = query.session.has_stderr && !session->target.has_tty;
     }
     session->call = (struct rt_call){.verb = RT_SESSION,
                                      .id = session->target.id,
                                      .command = query.command,
                                      .command_count = query.command_count,
                                      .session = query.session,
-                                     .done = runtime_answered,
+                                     .done = url_received,
                                      .ctx = session};
     r = rt_start(sessions->config.driver, &session->call, err);
-    session->is_asking = r == TT_OK;
+    session->is_opening = r == TT_OK;
     return r;
 }
 
@@ -274,7 +274,7 @@ static void begin(struct sessions *sessions, struct tt_http_exchange *ex, enum r
     struct tt_err err;
     tt_err_init(&err);
     if (open_session(session, kind, path, &err) != TT_OK) {
-        refuse(session, &err);
+        reject(session, &err);
     }
 }
 
@@ -299,14 +299,14 @@ static void on_connect(void *ctx, struct tt_http_exchange *ex, const struct tt_u
     struct tt_err err;
     tt_err_init(&err);
     if (connect_pod(session, path, &err) != TT_OK) {
-        refuse(session, &err);
+        reject(session, &err);
     }
 }
 
 static void on_cancelled(void *ctx, struct tt_http_exchange *ex)
 {
     (void)ctx; /* unused */
-    leave(tt_http_user(ex));
+    detach(tt_http_user(ex));
 }
 
 static void on_drain(void *ctx)
@@ -318,7 +318,7 @@ static void on_drain(void *ctx)
         struct tt_http_exchange *ex = session->ex;
         next = node->next;
         if (session->is_accepted) {
-            leave(session);
+            detach(session);
             tt_http_set_user(ex, NULL);
             tt_http_stream_end(ex);
         }

@@ -17,10 +17,10 @@
 enum {
     TASKS_MAX = 100000,
     RUNNING_MAX = 16,
-    PAUSE_MS = 1000, /* between runs of a task; batches pod status changes */
-    AGAIN_MS = 2000,
-    REFUSED_MS = 30000,
-    LOOK_AGAIN_MS = 300000,
+    DEBOUNCE_MS = 1000, /* between runs of a task; batches pod status changes */
+    RETRY_MS = 2000,
+    REJECTED_MS = 30000,
+    RESYNC_MS = 300000,
     LIVE_SIZE_MAX = 4096, /* limit for a cached object */
     LIVE_COUNT_MAX = 1024,
     NAME_SIZE_MAX = 512,
@@ -34,14 +34,14 @@ struct task {
     uint64_t due_ms;         /* monotonic time of the next run */
     uint64_t began_ms;       /* monotonic start of the last run; 0 = none */
     struct tt_buf live;      /* owned; see deliver_order.live */
-    uint64_t told;           /* see deliver_order.reported */
+    uint64_t reported;           /* see deliver_order.reported */
     bool is_running;
     bool is_dirty;           /* something changed since the run started */
     bool is_urgent;          /* the desired state changed */
-    bool is_gone;            /* Delivery deleted; freed when the run ends */
+    bool is_deleted;            /* Delivery deleted; freed when the run ends */
 };
 /* The watch on the delivered objects of one kind, whose status changes over time. */
-struct works {
+struct kind_watch {
     struct deliver *deliver;        /* borrowed */
     const struct tt_placed *placed;
     struct tt_informer *informer;   /* owned; NULL until the first such Delivery */
@@ -49,8 +49,8 @@ struct works {
 struct deliver {
     struct deliver_config config;        /* copy; its pointers are borrowed */
     struct tt_kinds *kinds;              /* owned reference; for merging */
-    struct tt_informer *wishes;          /* owned; the Deliveries on the hub */
-    struct works works[TT_PLACED_COUNT]; /* indexed like tt_placed */
+    struct tt_informer *deliveries;          /* owned; the Deliveries on the hub */
+    struct kind_watch watches[TT_PLACED_COUNT]; /* indexed like tt_placed */
     struct tt_map *tasks;                /* owned; by Delivery name */
     size_t running;                      /* running tasks, including deleted ones */
     struct tt_timer timer;               /* fires when the next task is due */
@@ -66,7 +66,7 @@ static uint64_t now_ms(const struct deliver *deliver)
 }
 
 /* Ensures that the timer fires no later than `at_ms`. */
-static void look_at(struct deliver *deliver, uint64_t at_ms)
+static void arm_timer(struct deliver *deliver, uint64_t at_ms)
 {
     uint64_t now = now_ms(deliver);
     if (deliver->closed == NULL && at_ms < deliver->timer_ms) {
@@ -102,24 +102,24 @@ static void free_when_done(struct deliver *deliver)
     closed(closed_ctx);
 }
 
-static void ran(void *ctx, enum deliver_result result)
+static void run_done(void *ctx, enum deliver_result result)
 {
-    static const uint64_t pauses_ms[] = {
-        [DELIVER_DONE] = LOOK_AGAIN_MS, [DELIVER_REFUSED] = REFUSED_MS, [DELIVER_AGAIN] = AGAIN_MS};
+    static const uint64_t delays_ms[] = {
+        [DELIVER_DONE] = RESYNC_MS, [DELIVER_REJECTED] = REJECTED_MS, [DELIVER_RETRY] = RETRY_MS};
     struct task *task = ctx;
     struct deliver *deliver = task->deliver;
     task->is_running = false;
     task->due_ms = task->is_urgent  ? task->began_ms
-                   : task->is_dirty ? task->began_ms + PAUSE_MS
-                                    : now_ms(deliver) + pauses_ms[result];
+                   : task->is_dirty ? task->began_ms + DEBOUNCE_MS
+                                    : now_ms(deliver) + delays_ms[result];
     deliver->running--;
     if (tt_map_count(deliver->tasks) > LIVE_COUNT_MAX) {
         tt_buf_fini(&task->live); /* too many tasks to cache objects */
     }
-    if (task->is_gone) {
+    if (task->is_deleted) {
         task_free(task);
     }
-    look_at(deliver, now_ms(deliver)); /* another task may start */
+    arm_timer(deliver, now_ms(deliver)); /* another task may start */
     free_when_done(deliver);
 }
 
@@ -127,7 +127,7 @@ static void run(struct deliver *deliver, struct task *task)
 {
     TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%s", deliver->config.name);
     struct tt_informer_object object;
-    if (!tt_informer_get(deliver->wishes, tt_str_c(ns), tt_str_c(task->name), &object)) {
+    if (!tt_informer_get(deliver->deliveries, tt_str_c(ns), tt_str_c(task->name), &object)) {
         return; /* its deletion event is pending */
     }
     if (!task->is_urgent) {
@@ -137,8 +137,8 @@ static void run(struct deliver *deliver, struct task *task)
                                         .kinds = deliver->kinds,
                                         .json = object.json,
                                         .live = &task->live,
-                                        .told = &task->told,
-                                        .done = ran,
+                                        .report_done = &task->reported,
+                                        .done = run_done,
                                         .ctx = task};
     task->is_running = true;
     task->is_dirty = false;
@@ -165,19 +165,19 @@ static void timer_fired(struct tt_timer *timer)
             next_ms = task->due_ms;
         }
     }
-    look_at(deliver, next_ms);
+    arm_timer(deliver, next_ms);
 }
 
 /* ---- watch events ---- */
 
 static void wake(struct task *task, bool is_urgent)
 {
-    uint64_t soon_ms = is_urgent ? task->began_ms : task->began_ms + PAUSE_MS;
+    uint64_t soon_ms = is_urgent ? task->began_ms : task->began_ms + DEBOUNCE_MS;
     task->is_dirty = true;
     task->is_urgent |= is_urgent;
     task->due_ms = soon_ms < task->due_ms ? soon_ms : task->due_ms;
     if (!task->is_running) {
-        look_at(task->deliver, task->due_ms);
+        arm_timer(task->deliver, task->due_ms);
     }
 }
 
@@ -197,77 +197,77 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
     return task;
 }
 
-static void forget(struct deliver *deliver, struct task *task)
+static void remove_task(struct deliver *deliver, struct task *task)
 {
     (void)tt_map_remove(deliver->tasks, tt_str_c(task->name)); /* always present */
     if (task->is_running) {
-        task->is_gone = true;
+        task->is_deleted = true;
     } else {
         task_free(task);
     }
 }
 
-static void watch_works(struct deliver *deliver, struct tt_str delivery);
+static void watch_kind(struct deliver *deliver, struct tt_str delivery);
 
 /* Handles a Delivery event. Status-only changes are this agent's own and do not trigger a run. */
-static void wish_changed(void *ctx, enum tt_informer_change change,
+static void delivery_changed(void *ctx, enum tt_informer_change change,
                          const struct tt_informer_object *object)
 {
     struct deliver *deliver = ctx;
     struct task *task = tt_map_get(deliver->tasks, object->name);
     if (change == TT_INFORMER_DELETED) {
         if (task != NULL) {
-            forget(deliver, task);
+            remove_task(deliver, task);
         }
         return;
     }
     task = task != NULL ? task : task_new(deliver, object->name);
     uint64_t uid_hash = tt_str_hash(object->uid);
     if (task != NULL) {
-        task->told = 0; /* compare with the Delivery's status again */
+        task->reported = 0; /* compare with the Delivery's status again */
     }
     if (task != NULL && (task->generation != object->generation || task->uid_hash != uid_hash)) {
         task->generation = object->generation;
         task->uid_hash = uid_hash;
-        watch_works(deliver, object->name);
+        watch_kind(deliver, object->name);
         wake(task, true);
     }
 }
 
 /* Makes all tasks compare with their Delivery's status again. After a relist, the hub may have been
  * restored from a backup and lost earlier reports. */
-static void wishes_listed(void *ctx)
+static void deliveries_listed(void *ctx)
 {
     const struct deliver *deliver = ctx;
     struct tt_str name;
     void *task;
     for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &task);) {
-        ((struct task *)task)->told = 0;
+        ((struct task *)task)->reported = 0;
     }
 }
 
 static void workload_changed(void *ctx, enum tt_informer_change change,
                              const struct tt_informer_object *object)
 {
-    const struct works *works = ctx;
+    const struct kind_watch *watch = ctx;
     char name[NAME_SIZE_MAX];
     (void)change; /* any change triggers a run */
     (void)snprintf(name, sizeof name, "%.*s.%s.%.*s", TT_STR_ARG(object->namespace),
-                   works->placed->plural, TT_STR_ARG(object->name)); /* object names always fit */
-    struct task *task = tt_map_get(works->deliver->tasks, tt_str_c(name));
+                   watch->placed->plural, TT_STR_ARG(object->name)); /* object names always fit */
+    struct task *task = tt_map_get(watch->deliver->tasks, tt_str_c(name));
     if (task != NULL) {
         wake(task, false);
     }
 }
 
-static void home_trouble(void *ctx, const struct tt_err *err)
+static void hub_watch_failed(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries by itself */
     TT_LOG(TT_LOG_WARN, "site", "failed to watch Deliveries on the hub; workloads keep running",
            TT_F_ERR(err));
 }
 
-static void here_trouble(void *ctx, const struct tt_err *err)
+static void local_watch_failed(void *ctx, const struct tt_err *err)
 {
     (void)ctx; /* the informer retries; the error names the kind */
     TT_LOG(TT_LOG_WARN, "site", "failed to watch delivered objects in the local cluster",
@@ -276,28 +276,28 @@ static void here_trouble(void *ctx, const struct tt_err *err)
 
 /* Starts watching the Delivery's kind on first use, so that the site agent needs no permissions for
  * other kinds. */
-static void watch_works(struct deliver *deliver, struct tt_str delivery)
+static void watch_kind(struct deliver *deliver, struct tt_str delivery)
 {
     struct tt_str ns, plural;
     bool is_named = tt_str_cut(&delivery, '.', &ns) && tt_str_cut(&delivery, '.', &plural);
     const struct tt_placed *placed = is_named ? tt_placed_plural(plural) : NULL;
-    struct works *works = placed != NULL ? &deliver->works[placed - tt_placed] : NULL;
-    if (works == NULL || works->informer != NULL || placed->end == TT_PLACED_AT_ONCE) {
+    struct kind_watch *watch = placed != NULL ? &deliver->watches[placed - tt_placed] : NULL;
+    if (watch == NULL || watch->informer != NULL || placed->readiness == TT_PLACED_APPLIED) {
         return;
     }
     struct tt_err err;
     tt_err_init(&err);
-    *works = (struct works){.deliver = deliver, .placed = placed};
+    *watch = (struct kind_watch){.deliver = deliver, .placed = placed};
     const struct tt_informer_config config = {
         .loop = deliver->config.loop,
-        .client = deliver->config.here,
+        .client = deliver->config.local,
         .resource = {placed->group, placed->version, placed->plural},
         .label_selector = TT_STR(DELIVER_LABEL),
         .changed = workload_changed,
-        .trouble = here_trouble,
-        .ctx = works};
-    if (tt_informer_new(&config, &works->informer, &err) != TT_OK) {
-        here_trouble(works, &err);
+        .on_error = local_watch_failed,
+        .ctx = watch};
+    if (tt_informer_new(&config, &watch->informer, &err) != TT_OK) {
+        local_watch_failed(watch, &err);
     }
 }
 
@@ -306,18 +306,18 @@ static void watch_works(struct deliver *deliver, struct tt_str delivery)
 static int open_informers(struct deliver *deliver, struct tt_err *err)
 {
     TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%s", deliver->config.name);
-    const struct tt_informer_config wishes = {.loop = deliver->config.loop,
-                                              .client = deliver->config.home,
+    const struct tt_informer_config deliveries = {.loop = deliver->config.loop,
+                                              .client = deliver->config.hub,
                                               .resource = deliver_resource,
                                               .namespace = tt_str_c(ns),
                                               .object_count_max = TASKS_MAX,
                                               .omit_status = true,
                                               .keep_json = true,
-                                              .changed = wish_changed,
-                                              .synced = wishes_listed,
-                                              .trouble = home_trouble,
+                                              .changed = delivery_changed,
+                                              .synced = deliveries_listed,
+                                              .on_error = hub_watch_failed,
                                               .ctx = deliver};
-    return tt_informer_new(&wishes, &deliver->wishes, err);
+    return tt_informer_new(&deliveries, &deliver->deliveries, err);
 }
 
 int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
@@ -350,15 +350,15 @@ void deliver_close(struct deliver *deliver, void (*closed)(void *ctx), void *ctx
     TT_ASSERT(deliver->closed == NULL);
     deliver->closed = closed;
     deliver->closed_ctx = ctx;
-    deliver->open = 1U + (deliver->wishes != NULL);
+    deliver->open = 1U + (deliver->deliveries != NULL);
     tt_timer_close(&deliver->timer, timer_closed);
     for (size_t i = 0; i < TT_PLACED_COUNT; i++) {
-        if (deliver->works[i].informer != NULL) {
+        if (deliver->watches[i].informer != NULL) {
             deliver->open++;
-            tt_informer_close(deliver->works[i].informer, part_closed, deliver);
+            tt_informer_close(deliver->watches[i].informer, part_closed, deliver);
         }
     }
-    if (deliver->wishes != NULL) {
-        tt_informer_close(deliver->wishes, part_closed, deliver);
+    if (deliver->deliveries != NULL) {
+        tt_informer_close(deliver->deliveries, part_closed, deliver);
     }
 }

@@ -35,11 +35,11 @@ static bool mark(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *field,
     return tt_json_put_str(doc, marks, tt_str_c(name), value);
 }
 
-static void hand_over(const struct deliver_situation *is, yyjson_mut_val *object)
+static void strip_local_fields(const struct deliver_input *input, yyjson_mut_val *object)
 {
     yyjson_val *field;
     size_t index, count;
-    yyjson_arr_foreach(is->local, index, count, field)
+    yyjson_arr_foreach(input->local_fields, index, count, field)
     {
         if (tt_str_starts(tt_json_str_of(field), TT_STR("spec."))) {
             (void)tt_json_remove_path(object, yyjson_get_str(field)); /* may be absent */
@@ -48,78 +48,78 @@ static void hand_over(const struct deliver_situation *is, yyjson_mut_val *object
 }
 
 /* Sets the initial values of the site-owned fields in a new object. */
-static bool put_back(const struct deliver_situation *is, yyjson_mut_doc *doc)
+static bool set_local_fields(const struct deliver_input *input, yyjson_mut_doc *doc)
 {
     yyjson_val *field;
     size_t index, count;
     bool ok = true;
-    yyjson_arr_foreach(is->local, index, count, field)
+    yyjson_arr_foreach(input->local_fields, index, count, field)
     {
         const char *name = yyjson_get_str(field);
-        yyjson_val *value = name != NULL ? tt_json_get(is->wish, name) : NULL;
+        yyjson_val *value = name != NULL ? tt_json_get(input->desired, name) : NULL;
         ok = ok && (value == NULL || tt_json_set(doc, yyjson_mut_doc_get_root(doc), name,
                                                  yyjson_val_mut_copy(doc, value)));
     }
     return ok;
 }
 
-static int prepare(const struct deliver_situation *is, yyjson_mut_doc **ret_doc, struct tt_err *err)
+static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
-    int r = tt_json_mutable(is->arena, is->wish, ret_doc, err);
+    int r = tt_json_mutable(input->arena, input->desired, ret_doc, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_mut_val *object = yyjson_mut_doc_get_root(*ret_doc);
-    if (!mark(*ret_doc, object, "metadata.annotations", TT_PLACED_BY, is->owner) ||
+    if (!mark(*ret_doc, object, "metadata.annotations", TT_PLACED_BY, input->owner) ||
         !mark(*ret_doc, object, "metadata.labels", DELIVER_LABEL, TT_STR("true"))) {
         return TT_TOO_LARGE(err, "the object");
     }
-    hand_over(is, object);
-    return is_data(is->kind) ? TT_OK : tt_applied_set(*ret_doc, object, err);
+    strip_local_fields(input, object);
+    return is_data(input->kind) ? TT_OK : tt_applied_set(*ret_doc, object, err);
 }
 
-static int make(const struct deliver_situation *is, yyjson_mut_doc **ret_doc, struct tt_err *err)
+static int build_new(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
-    int r = prepare(is, ret_doc, err);
-    return r == TT_OK && !put_back(is, *ret_doc) ? TT_TOO_LARGE(err, "the object") : r;
+    int r = prepare(input, ret_doc, err);
+    return r == TT_OK && !set_local_fields(input, *ret_doc) ? TT_TOO_LARGE(err, "the object") : r;
 }
 
-static int merge(const struct deliver_situation *is, yyjson_mut_doc *live_doc,
-                 yyjson_mut_doc *wish_doc, yyjson_mut_val **ret_merged, struct tt_err *err)
+static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
+                 yyjson_mut_doc *desired_doc, yyjson_mut_val **ret_merged, struct tt_err *err)
 {
     yyjson_mut_val *live = yyjson_mut_doc_get_root(live_doc);
-    yyjson_mut_val *wish = yyjson_mut_doc_get_root(wish_doc);
+    yyjson_mut_val *desired = yyjson_mut_doc_get_root(desired_doc);
     yyjson_mut_val *last = NULL;
-    tt_applied_get(is->arena, live, &last);
-    hand_over(is, last);
-    bool ok = tt_object_fold(is->kind, live_doc, live) &&
-              tt_object_fold(is->kind, live_doc, last) && tt_object_fold(is->kind, wish_doc, wish);
-    yyjson_mut_doc *doc = tt_json_new(is->arena);
+    tt_applied_get(input->arena, live, &last);
+    strip_local_fields(input, last);
+    bool ok = tt_object_normalize(input->kind, live_doc, live) &&
+              tt_object_normalize(input->kind, live_doc, last) && tt_object_normalize(input->kind, desired_doc, desired);
+    yyjson_mut_doc *doc = tt_json_new(input->arena);
     yyjson_mut_val *merged = doc != NULL && ok ? tt_json_copy(doc, live) : NULL;
     if (merged == NULL) {
         return TT_TOO_LARGE(err, "the object");
     }
-    for (size_t i = 0; i < DATA_FIELDS && is_data(is->kind); i++) {
+    for (size_t i = 0; i < DATA_FIELDS && is_data(input->kind); i++) {
         (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
     }
     *ret_merged = merged;
-    return tt_applied_merge(is->kind->type, doc, merged, last, wish, err);
+    return tt_applied_merge(input->kind->type, doc, merged, last, desired, err);
 }
 
-int deliver_decide(const struct deliver_situation *is, enum deliver_action *ret_action,
+int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err)
 {
-    yyjson_mut_doc *wish = NULL, *live = NULL;
+    yyjson_mut_doc *desired = NULL, *live = NULL;
     yyjson_mut_val *merged = NULL;
-    if (is->live.len == 0) {
-        int r = is->is_removal ? TT_OK : make(is, &wish, err);
+    if (input->live.len == 0) {
+        int r = input->is_removal ? TT_OK : build_new(input, &desired, err);
         if (r == TT_OK) {
-            *ret_action = is->is_removal ? DELIVER_GONE : DELIVER_CREATE;
-            *ret_body = wish != NULL ? yyjson_mut_doc_get_root(wish) : NULL;
+            *ret_action = input->is_removal ? DELIVER_REMOVED : DELIVER_CREATE;
+            *ret_body = desired != NULL ? yyjson_mut_doc_get_root(desired) : NULL;
         }
         return r;
     }
-    int r = tt_json_parse(is->arena, is->live, TT_JSON_DUPLICATES_REFUSE, NULL, &live, err);
+    int r = tt_json_parse(input->arena, input->live, TT_JSON_DUPLICATES_REJECT, NULL, &live, err);
     if (r != TT_OK) {
         return r;
     }
@@ -127,16 +127,16 @@ int deliver_decide(const struct deliver_situation *is, enum deliver_action *ret_
     tt_renames_convert(object, TT_SPELLING_CURRENT);
     yyjson_mut_val *owner =
         tt_json_member(tt_json_mut_get(object, "metadata.annotations"), TT_STR(TT_PLACED_BY));
-    if (!tt_str_eq(tt_json_mut_str_of(owner), is->owner)) {
-        *ret_action = is->is_removal ? DELIVER_GONE : DELIVER_FOREIGN;
+    if (!tt_str_eq(tt_json_mut_str_of(owner), input->owner)) {
+        *ret_action = input->is_removal ? DELIVER_REMOVED : DELIVER_NOT_OWNED;
         return TT_OK;
     }
-    if (is->is_removal) {
+    if (input->is_removal) {
         *ret_action = DELIVER_DELETE;
         return TT_OK;
     }
-    r = prepare(is, &wish, err);
-    r = r == TT_OK ? merge(is, live, wish, &merged, err) : r;
+    r = prepare(input, &desired, err);
+    r = r == TT_OK ? merge(input, live, desired, &merged, err) : r;
     if (r == TT_OK) {
         *ret_action = tt_json_equal(merged, object) ? DELIVER_NOTHING : DELIVER_REPLACE;
         *ret_body = merged;

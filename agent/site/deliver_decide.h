@@ -18,20 +18,20 @@ enum deliver_action {
     DELIVER_CREATE,
     DELIVER_REPLACE,
     DELIVER_DELETE,
-    DELIVER_GONE,    /* removal: no hub-owned object exists */
-    DELIVER_FOREIGN, /* the name is taken by an object the hub does not own */
+    DELIVER_REMOVED,    /* removal: no hub-owned object exists */
+    DELIVER_NOT_OWNED, /* the name is taken by an object the hub does not own */
 };
-struct deliver_situation {
+struct deliver_input {
     struct tt_arena *arena;     /* borrowed */
     const struct tt_kind *kind;
     struct tt_str owner;        /* value of the ownership annotation */
-    yyjson_val *wish;           /* the manifest */
-    yyjson_val *local;          /* paths of site-owned fields; NULL = none */
+    yyjson_val *desired;           /* the manifest */
+    yyjson_val *local_fields;          /* paths of site-owned fields; NULL = none */
     struct tt_str live;         /* the local object; empty if absent */
     bool is_removal;            /* the object is to be deleted */
 };
 /* Computes the action for `input`. For CREATE and REPLACE, *ret_body is the object to send. */
-int deliver_decide(const struct deliver_situation *situation, enum deliver_action *ret_action,
+int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -31,7 +31,7 @@ struct run {
     char message[MESSAGE_MAX];       /* reason for a rejection or ReplicaFailure */
     int64_t replicas, ready;         /* pod counts, for workloads */
     bool is_new;                     /* the object is being created */
-    bool is_remembered;              /* using the cached object */
+    bool is_cached;              /* using the cached object */
     bool is_settled;                 /* the object has reached its desired state */
 };
 
@@ -57,35 +57,35 @@ static void send_or_end(struct run *run, struct tt_api_client *client,
     if (err.code != TT_ECANCELED) {
         TT_LOG(TT_LOG_WARN, "site", "failed to send a request for a Delivery; will retry", TT_F_ERR(&err));
     }
-    end(run, DELIVER_AGAIN);
+    end(run, DELIVER_RETRY);
 }
 
 /* ---- reporting to the hub ---- */
 
 static enum deliver_result result_of(const struct run *run)
 {
-    return strcmp(run->state, "Refused") == 0 ? DELIVER_REFUSED : DELIVER_DONE;
+    return strcmp(run->state, "Refused") == 0 ? DELIVER_REJECTED : DELIVER_DONE;
 }
 
 /* Records the report. After a failure the hub's state is unknown, so the next report is always
  * sent. */
-static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void report_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
     (void)status; /* err has more detail */
-    (void)answer; /* unused */
-    *run->order.told = err == NULL ? run->report_hash : ~run->report_hash;
+    (void)response; /* unused */
+    *run->order.report_done = err == NULL ? run->report_hash : ~run->report_hash;
     if (err != NULL && err->code != TT_ECANCELED) {
         TT_LOG(TT_LOG_WARN, "site", "failed to report a Delivery's status to the hub", TT_F_ERR(err));
     }
-    end(run, err != NULL ? DELIVER_AGAIN : result_of(run));
+    end(run, err != NULL ? DELIVER_RETRY : result_of(run));
 }
 
-static bool is_news(const struct run *run, int64_t generation)
+static bool is_status_changed(const struct run *run, int64_t generation)
 {
     yyjson_val *status = yyjson_obj_get(run->delivery, "status");
-    if (*run->order.told != 0) {
-        return *run->order.told != run->report_hash;
+    if (*run->order.report_done != 0) {
+        return *run->order.report_done != run->report_hash;
     }
     return tt_json_get_i64(status, "observedGeneration", 0) != generation ||
            tt_json_get_i64(status, "replicas", 0) != run->replicas ||
@@ -111,7 +111,7 @@ static void write_report(const struct run *run, int64_t generation, struct tt_bu
     tt_json_object_end(&json);
 }
 
-static void tell(struct run *run, const char *state)
+static void report_status(struct run *run, const char *state)
 {
     int64_t generation = tt_json_get_i64(run->delivery, "metadata.generation", 0);
     TT_AUTO_BUF struct tt_buf body;
@@ -119,7 +119,7 @@ static void tell(struct run *run, const char *state)
     tt_buf_init(&body, BODY_MAX);
     write_report(run, generation, &body);
     run->report_hash = tt_str_hash(tt_buf_view(&body));
-    if (!is_news(run, generation)) {
+    if (!is_status_changed(run, generation)) {
         end(run, result_of(run));
         return;
     }
@@ -132,33 +132,33 @@ static void tell(struct run *run, const char *state)
                                     .body = tt_buf_view(&body),
                                     .content_type = REQUEST_MERGE_PATCH,
                                     .accept = REQUEST_ACCEPT_METADATA,
-                                    .done = told,
+                                    .done = report_done,
                                     .ctx = run};
-    send_or_end(run, run->order.config->home, &request);
+    send_or_end(run, run->order.config->hub, &request);
 }
 
-static void refuse(struct run *run, const char *why)
+static void reject(struct run *run, const char *why)
 {
     (void)snprintf(run->message, sizeof run->message, "%s", why); /* truncation is acceptable */
     run->is_settled = false;
-    tell(run, "Refused");
+    report_status(run, "Refused");
 }
 
 /* Reports whether a local request succeeded. If not, this function has rejected or ended the
  * run. */
-static bool is_done(struct run *run, int status, const struct tt_err *err)
+static bool check_response(struct run *run, int status, const struct tt_err *err)
 {
     if (err == NULL) {
         return true;
     }
     if (status >= 400 && status < 500 && status != 404 && status != 409 && status != 429) {
-        refuse(run, tt_err_cause(err));
+        reject(run, tt_err_cause(err));
         return false;
     }
     if (err->code != TT_ECANCELED && status != 409) {
         TT_LOG(TT_LOG_WARN, "site", "failed to apply a Delivery to the local cluster; will retry", TT_F_ERR(err));
     }
-    end(run, DELIVER_AGAIN);
+    end(run, DELIVER_RETRY);
     return false;
 }
 
@@ -167,10 +167,10 @@ static bool is_done(struct run *run, int status, const struct tt_err *err)
 static void read_object(struct run *run);
 
 /* Caches the object if its kind has no status. Secrets are never cached, to limit their copies. */
-static void remember(struct run *run, struct tt_str object)
+static void cache_object(struct run *run, struct tt_str object)
 {
     tt_buf_reset(run->order.live);
-    if (run->placed->end == TT_PLACED_AT_ONCE && strcmp(run->placed->kind, "Secret") != 0) {
+    if (run->placed->readiness == TT_PLACED_APPLIED && strcmp(run->placed->kind, "Secret") != 0) {
         tt_buf_str(run->order.live, object);
     }
     if (!tt_buf_ok(run->order.live)) {
@@ -178,31 +178,31 @@ static void remember(struct run *run, struct tt_str object)
     }
 }
 
-static void written(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void written(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
-    if (run->is_remembered && (status == 404 || status == 409)) {
+    if (run->is_cached && (status == 404 || status == 409)) {
         read_object(run);
         return;
     }
     if (err == NULL) {
-        remember(run, answer);
+        cache_object(run, response);
     }
     if (status == 404 && run->is_new) {
-        refuse(run, tt_err_cause(err)); /* the site must create the namespace */
-    } else if (is_done(run, status, err)) {
-        run->is_settled = run->placed->end == TT_PLACED_AT_ONCE; /* a rollout has not started yet */
+        reject(run, tt_err_cause(err)); /* the site must create the namespace */
+    } else if (check_response(run, status, err)) {
+        run->is_settled = run->placed->readiness == TT_PLACED_APPLIED; /* a rollout has not started yet */
         run->message[0] = '\0';
-        tell(run, "Applied");
+        report_status(run, "Applied");
     }
 }
 
-static void deleted(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void deleted(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
-    (void)answer; /* unused */
-    if (is_done(run, status, err)) {
-        end(run, DELIVER_AGAIN); /* deletion may take time; the next run confirms it */
+    (void)response; /* unused */
+    if (check_response(run, status, err)) {
+        end(run, DELIVER_RETRY); /* deletion may take time; the next run confirms it */
     }
 }
 
@@ -227,9 +227,9 @@ static void write_object(struct run *run, bool is_new, yyjson_mut_val *object)
     request.body = tt_buf_view(&body);
     request.done = written;
     if (tt_buf_ok(&body)) {
-        send_or_end(run, run->order.config->here, &request);
+        send_or_end(run, run->order.config->local, &request);
     } else {
-        refuse(run, "the object is too large");
+        reject(run, "the object is too large");
     }
 }
 
@@ -239,7 +239,7 @@ static void delete_object(struct run *run, struct tt_str live)
     yyjson_doc *doc = NULL;
     TT_AUTO_BUF struct tt_buf body;
     if (tt_json_read(run->arena, live, &doc, NULL) != TT_OK) {
-        refuse(run, "failed to parse the object at the site");
+        reject(run, "failed to parse the object at the site");
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
@@ -254,7 +254,7 @@ static void delete_object(struct run *run, struct tt_str live)
     struct request request = request_of(run, "DELETE");
     request.body = tt_buf_view(&body);
     request.done = deleted;
-    send_or_end(run, run->order.config->here, &request);
+    send_or_end(run, run->order.config->local, &request);
 }
 
 /* ---- reading and deciding ---- */
@@ -262,13 +262,13 @@ static void delete_object(struct run *run, struct tt_str live)
 static void act(struct run *run, enum deliver_action action, struct tt_str live,
                 yyjson_mut_val *body)
 {
-    if (run->is_remembered && action != DELIVER_REPLACE) {
+    if (run->is_cached && action != DELIVER_REPLACE) {
         read_object(run);
         return;
     }
     switch (action) {
     case DELIVER_NOTHING:
-        tell(run, "Applied");
+        report_status(run, "Applied");
         break;
     case DELIVER_CREATE:
     case DELIVER_REPLACE:
@@ -277,37 +277,37 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
     case DELIVER_DELETE:
         delete_object(run, live);
         break;
-    case DELIVER_GONE:
-        tell(run, "Removed");
+    case DELIVER_REMOVED:
+        report_status(run, "Removed");
         break;
-    case DELIVER_FOREIGN:
-        refuse(run, "an object with this name exists at the site and is not owned by the hub");
+    case DELIVER_NOT_OWNED:
+        reject(run, "an object with this name exists at the site and is not owned by the hub");
         break;
     }
 }
 
-static bool are_pods_new(yyjson_val *root, const struct run *run)
+static bool is_rolled_out(yyjson_val *root, const struct run *run)
 {
-    int64_t wanted = tt_json_get_i64(root, "spec.replicas", 1);
-    return tt_json_get_i64(root, "status.updatedReplicas", 0) == wanted &&
-           run->replicas == wanted && run->ready == wanted;
+    int64_t desired = tt_json_get_i64(root, "spec.replicas", 1);
+    return tt_json_get_i64(root, "status.updatedReplicas", 0) == desired &&
+           run->replicas == desired && run->ready == desired;
 }
 
-static void see_state(struct run *run, struct tt_str live)
+static void read_status(struct run *run, struct tt_str live)
 {
     yyjson_doc *doc = NULL;
     if (live.len == 0 || tt_json_read(run->arena, live, &doc, NULL) != TT_OK) {
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
-    enum tt_placed_end end = run->placed->end;
-    bool is_seen = tt_json_get_i64(root, "status.observedGeneration", 0) ==
+    enum tt_placed_readiness end = run->placed->readiness;
+    bool is_observed = tt_json_get_i64(root, "status.observedGeneration", 0) ==
                    tt_json_get_i64(root, "metadata.generation", 0);
     run->replicas = tt_json_get_i64(root, "status.replicas", 0);
     run->ready = tt_json_get_i64(root, "status.readyReplicas", 0);
-    run->is_settled = end == TT_PLACED_AT_ONCE ||
-                      (is_seen && (end == TT_PLACED_PODS
-                                       ? are_pods_new(root, run)
+    run->is_settled = end == TT_PLACED_APPLIED ||
+                      (is_observed && (end == TT_PLACED_PODS
+                                       ? is_rolled_out(root, run)
                                        : tt_condition_with_status(root, "Ready", "True") != NULL));
     /* Report ReplicaFailure (e.g. a quota); otherwise the hub would only see missing pods. */
     struct tt_str failure =
@@ -319,32 +319,32 @@ static void see_state(struct run *run, struct tt_str live)
 /* Computes and executes the action. `live` is the local object, or empty if it does not exist. */
 static void decide(struct run *run, struct tt_str live)
 {
-    struct tt_err own;
-    tt_err_init(&own);
-    const struct deliver_situation is = {
+    struct tt_err local_err;
+    tt_err_init(&local_err);
+    const struct deliver_input input = {
         .arena = run->arena,
         .kind = run->kind,
         .owner = tt_str_c(run->order.config->owner),
-        .wish = tt_json_get(run->delivery, "spec.object"),
-        .local = tt_json_get(run->delivery, "spec.local"),
+        .desired = tt_json_get(run->delivery, "spec.object"),
+        .local_fields = tt_json_get(run->delivery, "spec.local"),
         .live = live,
         .is_removal = yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))};
     enum deliver_action action = DELIVER_NOTHING;
     yyjson_mut_val *body = NULL;
-    if (deliver_decide(&is, &action, &body, &own) != TT_OK) {
-        refuse(run, tt_err_cause(&own));
+    if (deliver_decide(&input, &action, &body, &local_err) != TT_OK) {
+        reject(run, tt_err_cause(&local_err));
         return;
     }
-    if (action != DELIVER_FOREIGN) {
-        see_state(run, is.live);
+    if (action != DELIVER_NOT_OWNED) {
+        read_status(run, input.live);
     }
-    act(run, action, is.live, body);
+    act(run, action, input.live, body);
 }
 
-static void read_done(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void read_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
-    if (status == 404 || is_done(ctx, status, err)) {
-        decide(ctx, status == 404 ? TT_STR("") : answer);
+    if (status == 404 || check_response(ctx, status, err)) {
+        decide(ctx, status == 404 ? TT_STR("") : response);
     }
 }
 
@@ -352,8 +352,8 @@ static void read_object(struct run *run)
 {
     struct request request = request_of(run, "GET");
     request.done = read_done;
-    run->is_remembered = false;
-    send_or_end(run, run->order.config->here, &request);
+    run->is_cached = false;
+    send_or_end(run, run->order.config->local, &request);
 }
 
 /* Validates the Delivery and returns an error message or NULL. Its name must be derived from its
@@ -390,17 +390,17 @@ void deliver_run(const struct deliver_order *order)
     run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(run->arena);
     if (tt_json_read(run->arena, order->json, &doc, NULL) != TT_OK) {
-        end(run, DELIVER_AGAIN);
+        end(run, DELIVER_RETRY);
         return;
     }
     run->delivery = yyjson_doc_get_root(doc);
     const char *why = check(run);
     if (why != NULL) {
-        refuse(run, why);
+        reject(run, why);
         return;
     }
-    run->is_remembered = order->live->len > 0;
-    if (run->is_remembered) {
+    run->is_cached = order->live->len > 0;
+    if (run->is_cached) {
         decide(run, tt_buf_view(order->live));
     } else {
         read_object(run);

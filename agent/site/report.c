@@ -15,7 +15,7 @@
 #include "model/object/condition.h"
 
 enum {
-    BEAT_MS = 12000, /* the hub times out after 30 s, so one may be lost */
+    HEARTBEAT_MS = 12000, /* the hub times out after 30 s, so one may be lost */
     PODS_MS = 60000,
     BODY_MAX = 4096,
     ARENA_CHUNK = 64 << 10,
@@ -24,18 +24,18 @@ enum {
 
 static const struct tt_api_resource sites = {"site.tutti.dev", "v1", "sites"};
 static const char *const amounts[] = {"cpu", "memory", "pods"};
-enum { AMOUNTS = sizeof amounts / sizeof amounts[0], TAKEN = 2 };
+enum { AMOUNTS = sizeof amounts / sizeof amounts[0], REQUESTED = 2 };
 
 struct report {
     struct report_config config;     /* copy; its pointers are borrowed */
     struct tt_timer tick;            /* every HEARTBEAT_MS */
     bool is_busy;                    /* a request is in flight */
-    struct tt_quantity taken[TAKEN]; /* pod requests, indexed like `amounts` */
-    bool knows_taken;                /* the last pod list succeeded */
+    struct tt_quantity requested[REQUESTED]; /* pod requests, indexed like `amounts` */
+    bool has_requested;                /* the last pod list succeeded */
     uint64_t pods_ms;                /* monotonic time of the next pod list */
-    uint64_t told_ms;                /* monotonic start of the last report */
+    uint64_t sent_ms;                /* monotonic start of the last report */
     uint64_t round_trip_ms;          /* of the last report, rounded up; 0 = unknown */
-    struct tt_buf known;             /* last status sent; empty = send it in full */
+    struct tt_buf last_status;             /* last status sent; empty = send it in full */
     bool is_timer_closed;
     void (*closed)(void *ctx);       /* NULL until report_close */
     void *closed_ctx;
@@ -51,13 +51,13 @@ static void free_when_done(struct report *report)
         void (*closed)(void *) = report->closed;
         void *closed_ctx = report->closed_ctx;
         TT_ASSERT(closed != NULL); /* only report_close closes the timer */
-        tt_buf_fini(&report->known);
+        tt_buf_fini(&report->last_status);
         tt_free(report);
         closed(closed_ctx);
     }
 }
 
-static bool ask(struct report *report, struct tt_api_client *client, const struct request *request)
+static bool send_request(struct report *report, struct tt_api_client *client, const struct request *request)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -107,18 +107,18 @@ static int sum_up(struct tt_str list, struct sums *ret_sums, struct tt_err *err)
 static void add_pod(struct report *report, yyjson_val *pod)
 {
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
-    bool is_over = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
-    for (size_t i = 0; i < TAKEN && !is_over; i++) {
+    bool is_terminated = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    for (size_t i = 0; i < REQUESTED && !is_terminated; i++) {
         struct tt_quantity amount;
         if (tt_pod_amount(tt_json_get(pod, "spec"), "requests", tt_str_c(amounts[i]), &amount)) {
-            tt_quota_add(&report->taken[i], &amount);
+            tt_quota_add(&report->requested[i], &amount);
         }
     }
 }
 
-static void ask_nodes(struct report *report);
+static void list_nodes(struct report *report);
 
-static void pods_listed(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void pods_listed(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct report *report = ctx;
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -131,13 +131,13 @@ static void pods_listed(void *ctx, int status, struct tt_str answer, const struc
         free_when_done(report);
         return;
     }
-    memset(report->taken, 0, sizeof report->taken);
-    report->knows_taken = err == NULL && tt_json_read(arena, answer, &doc, NULL) == TT_OK;
+    memset(report->requested, 0, sizeof report->requested);
+    report->has_requested = err == NULL && tt_json_read(arena, response, &doc, NULL) == TT_OK;
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, pod)
     {
         add_pod(report, pod);
     }
-    ask_nodes(report);
+    list_nodes(report);
 }
 
 /* ---- reporting ---- */
@@ -146,13 +146,13 @@ static void write_free(const struct report *report, const struct sums *sums,
                        struct tt_json_writer *json)
 {
     tt_json_object(json, "free");
-    for (size_t i = 0; i < TAKEN; i++) {
+    for (size_t i = 0; i < REQUESTED; i++) {
         struct tt_quantity left = sums->amounts[i];
         char text[TT_QUANTITY_TEXT_SIZE];
-        if (tt_quantity_cmp(&left, &report->taken[i]) < 0) {
+        if (tt_quantity_cmp(&left, &report->requested[i]) < 0) {
             left = (struct tt_quantity){.format = left.format}; /* requests exceed the ready nodes */
         } else {
-            (void)tt_quantity_sub(&left, &report->taken[i]); /* cannot underflow */
+            (void)tt_quantity_sub(&left, &report->requested[i]); /* cannot underflow */
         }
         size_t size = tt_quantity_format(&left, text);
         tt_json_str(json, amounts[i], tt_str(text, size));
@@ -165,7 +165,7 @@ static void write_state(const struct report *report, const struct sums *sums,
 {
     tt_json_c(json, "version", TT_VERSION_TEXT);
     tt_json_u64(json, "nodes", sums->nodes);
-    if (report->knows_taken) {
+    if (report->has_requested) {
         write_free(report, sums, json);
     }
     tt_json_object(json, "allocatable");
@@ -190,11 +190,11 @@ static void write_status(struct report *report, const struct sums *sums, struct 
     struct tt_json_writer json;
     begin_status(&json, buf);
     write_state(report, sums, &json);
-    if (tt_str_eq(tt_buf_view(buf), tt_buf_view(&report->known))) {
+    if (tt_str_eq(tt_buf_view(buf), tt_buf_view(&report->last_status))) {
         begin_status(&json, buf);
     } else {
-        tt_buf_reset(&report->known);
-        tt_buf_str(&report->known, tt_buf_view(buf));
+        tt_buf_reset(&report->last_status);
+        tt_buf_str(&report->last_status, tt_buf_view(buf));
         if (report->round_trip_ms > 0) {
             tt_json_u64(&json, "roundTripMs", report->round_trip_ms);
         }
@@ -205,16 +205,16 @@ static void write_status(struct report *report, const struct sums *sums, struct 
     tt_json_object_end(&json);
 }
 
-static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void heartbeat_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct report *report = ctx;
-    (void)answer; /* unused */
+    (void)response; /* unused */
     report->is_busy = false;
     if (err != NULL || report->round_trip_ms == 0) {
-        tt_buf_reset(&report->known); /* it failed, or lacked roundTripMs */
+        tt_buf_reset(&report->last_status); /* it failed, or lacked roundTripMs */
     }
     report->round_trip_ms =
-        err == NULL ? tt_clock_ms(report->config.clock) - report->told_ms + 1 : 0; /* never 0 */
+        err == NULL ? tt_clock_ms(report->config.clock) - report->sent_ms + 1 : 0; /* never 0 */
     if (err != NULL && report->closed == NULL) {
         TT_LOG(TT_LOG_WARN, "site",
                status == 404 ? "the hub has no Site with this name: create one with tuttictl site invite"
@@ -224,16 +224,16 @@ static void told(void *ctx, int status, struct tt_str answer, const struct tt_er
     free_when_done(report);
 }
 
-static void listed(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void nodes_listed(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct report *report = ctx;
     struct sums sums;
-    struct tt_err own;
+    struct tt_err local_err;
     (void)status; /* err has more detail */
-    tt_err_init(&own);
+    tt_err_init(&local_err);
     report->is_busy = false;
-    if (err == NULL && sum_up(answer, &sums, &own) != TT_OK) {
-        err = &own;
+    if (err == NULL && sum_up(response, &sums, &local_err) != TT_OK) {
+        err = &local_err;
     }
     if (report->closed != NULL) {
         free_when_done(report);
@@ -253,17 +253,17 @@ static void listed(void *ctx, int status, struct tt_str answer, const struct tt_
                                     .body = tt_buf_view(&body),
                                     .content_type = REQUEST_MERGE_PATCH,
                                     .accept = REQUEST_ACCEPT_METADATA,
-                                    .done = told,
+                                    .done = heartbeat_done,
                                     .ctx = report};
-    report->told_ms = tt_clock_ms(report->config.clock);
-    (void)ask(report, report->config.home, &request); /* logged; the next tick retries */
+    report->sent_ms = tt_clock_ms(report->config.clock);
+    (void)send_request(report, report->config.hub, &request); /* logged; the next tick retries */
 }
 
-static void ask_nodes(struct report *report)
+static void list_nodes(struct report *report)
 {
     const struct request request = {
-        .method = "GET", .resource = &request_nodes, .done = listed, .ctx = report};
-    (void)ask(report, report->config.here, &request); /* logged; the next tick retries */
+        .method = "GET", .resource = &request_nodes, .done = nodes_listed, .ctx = report};
+    (void)send_request(report, report->config.local, &request); /* logged; the next tick retries */
 }
 
 static void tick_fired(struct tt_timer *timer)
@@ -276,13 +276,13 @@ static void tick_fired(struct tt_timer *timer)
         return;
     }
     if (now_ms < report->pods_ms) {
-        ask_nodes(report);
+        list_nodes(report);
         return;
     }
     report->pods_ms = now_ms + PODS_MS;
-    tt_buf_reset(&report->known);
-    if (!ask(report, report->config.here, &pods)) {
-        ask_nodes(report);
+    tt_buf_reset(&report->last_status);
+    if (!send_request(report, report->config.local, &pods)) {
+        list_nodes(report);
     }
 }
 
@@ -292,9 +292,9 @@ struct report *report_new(const struct report_config *config)
 {
     struct report *report = TT_NEW(struct report);
     report->config = *config;
-    tt_buf_init(&report->known, BODY_MAX);
+    tt_buf_init(&report->last_status, BODY_MAX);
     tt_timer_init(&report->tick, config->loop, tick_fired);
-    tt_timer_start(&report->tick, 1, BEAT_MS);
+    tt_timer_start(&report->tick, 1, HEARTBEAT_MS);
     return report;
 }
 

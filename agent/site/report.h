@@ -14,8 +14,8 @@
 struct report;
 struct report_config {
     struct tt_loop *loop;         /* borrowed, as are all fields */
-    struct tt_api_client *home;   /* receives the heartbeat */
-    struct tt_api_client *here;   /* source of the status */
+    struct tt_api_client *hub;   /* receives the heartbeat */
+    struct tt_api_client *local;   /* source of the status */
     const struct tt_clock *clock; /* wall time makes each heartbeat distinct */
     const char *name;             /* site name */
 };

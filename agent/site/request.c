@@ -5,10 +5,10 @@
 #include "lib/json/json.h"
 #include "model/object/status.h"
 
-#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/.@_-"
+#define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/.@_-"
 enum { ARENA_CHUNK = 16 << 10, ARENA_MAX = 1 << 20 };
 
-static int read_stream(yyjson_mut_val *root, struct question *question, struct tt_err *err)
+static int read_stream(yyjson_mut_val *root, struct site_request *request, struct tt_err *err)
 {
     struct tt_str upgrade = tt_json_mut_get_str(root, "upgrade");
     struct tt_str header = tt_json_mut_get_str(root, "header");
@@ -19,10 +19,10 @@ static int read_stream(yyjson_mut_val *root, struct question *question, struct t
     if (r != TT_OK) {
         return r;
     }
-    question->is_stream = yyjson_mut_is_true(yyjson_mut_obj_get(root, "stream"));
-    question->is_post = tt_str_eq_c(tt_json_mut_get_str(root, "method"), "POST");
-    question->upgrade = upgrade.len > 0 ? tt_str_xdup(upgrade) : NULL;
-    question->header = tt_str_xdup(header);
+    request->is_stream = yyjson_mut_is_true(yyjson_mut_obj_get(root, "stream"));
+    request->is_post = tt_str_eq_c(tt_json_mut_get_str(root, "method"), "POST");
+    request->upgrade = upgrade.len > 0 ? tt_str_xdup(upgrade) : NULL;
+    request->header = tt_str_xdup(header);
     return TT_OK;
 }
 
@@ -33,39 +33,39 @@ static char *text_of(yyjson_mut_val *root, const char *field)
 }
 
 /* Parses the fields of a write. Older hubs, which only proxy reads, send no method. */
-static int read_change(yyjson_mut_val *root, struct question *question, struct tt_err *err)
+static int read_write_fields(yyjson_mut_val *root, struct site_request *request, struct tt_err *err)
 {
     struct tt_str method = tt_json_mut_get_str(root, "method");
     int64_t size = tt_json_mut_get_i64(root, "size", 0);
-    if (question->is_stream || method.len == 0 || tt_str_eq_c(method, "GET")) {
+    if (request->is_stream || method.len == 0 || tt_str_eq_c(method, "GET")) {
         return TT_OK;
     }
-    int r = tt_site_change_check(method, tt_json_mut_get_str(root, "type"),
+    int r = tt_site_method_check(method, tt_json_mut_get_str(root, "type"),
                                  tt_json_mut_get_str(root, "key"), err);
     if (r != TT_OK || size < 0) {
         return r ? r : TT_FAIL(err, TT_EBADREQUEST, "the body size is negative");
     }
-    question->is_change = true;
-    question->method = tt_str_xdup(method);
-    question->type = text_of(root, "type");
-    question->key = text_of(root, "key");
-    question->size = (size_t)size;
+    request->is_write = true;
+    request->method = tt_str_xdup(method);
+    request->type = text_of(root, "type");
+    request->key = text_of(root, "key");
+    request->size = (size_t)size;
     return TT_OK;
 }
 
-int question_parse(struct tt_str text, const char *home_name, struct question *ret_question,
+int site_request_parse(struct tt_str text, const char *hub_name, struct site_request *ret_request,
                    struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    int r = tt_json_parse(arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "parse a hub request");
     }
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     int64_t id = tt_json_mut_get_i64(root, "id", -1);
     if (id >= 0 && yyjson_mut_is_true(yyjson_mut_obj_get(root, "gone"))) {
-        *ret_question = (struct question){.id = (uint64_t)id, .is_gone = true};
+        *ret_request = (struct site_request){.id = (uint64_t)id, .is_canceled = true};
         return TT_OK;
     }
     struct tt_str user = tt_json_mut_get_str(root, "user");
@@ -74,23 +74,23 @@ int question_parse(struct tt_str text, const char *home_name, struct question *r
     if (id < 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "the request has no id");
     }
-    struct question question = {.id = (uint64_t)id};
-    r = tt_site_question_check(user, path, accept, err);
-    r = r ? r : read_stream(root, &question, err);
-    r = r ? r : read_change(root, &question, err);
+    struct site_request request = {.id = (uint64_t)id};
+    r = tt_site_request_check(user, path, accept, err);
+    r = r ? r : read_stream(root, &request, err);
+    r = r ? r : read_write_fields(root, &request, err);
     if (r != TT_OK) {
-        question_fini(&question);
+        site_request_fini(&request);
         return TT_WRAP(err, r, "request %lld", (long long)id);
     }
-    question.user = tt_xasprintf("site:%s/%.*s", home_name, TT_STR_ARG(user));
-    question.group = tt_xasprintf("site:%s", home_name);
-    question.path = tt_str_xdup(path);
-    question.accept = accept.len > 0 ? tt_str_xdup(accept) : NULL;
-    *ret_question = question;
+    request.user = tt_xasprintf("site:%s/%.*s", hub_name, TT_STR_ARG(user));
+    request.group = tt_xasprintf("site:%s", hub_name);
+    request.path = tt_str_xdup(path);
+    request.accept = accept.len > 0 ? tt_str_xdup(accept) : NULL;
+    *ret_request = request;
     return TT_OK;
 }
 
-int question_refuse(struct tt_buf *buf, const struct tt_err *err)
+int site_request_error(struct tt_buf *buf, const struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 64 << 10);
     struct tt_status status = {0};
@@ -110,10 +110,10 @@ static struct tt_str cut_out(struct tt_str text, struct tt_str mark, char end)
 }
 
 /* Reports whether `word` is safe to paste into a shell. Much of the hint is client-controlled. */
-static bool is_plain(struct tt_str word)
+static bool is_shell_safe(struct tt_str word)
 {
     for (size_t i = 0; i < word.len; i++) {
-        if (word.ptr[i] == '\0' || strchr(PLAIN, word.ptr[i]) == NULL) {
+        if (word.ptr[i] == '\0' || strchr(SHELL_SAFE, word.ptr[i]) == NULL) {
             return false;
         }
     }
@@ -121,7 +121,7 @@ static bool is_plain(struct tt_str word)
 }
 
 /* Suggests `tuttictl why --can`, which finds the missing permission and prints how to grant it. */
-static bool advise_to_grant(const struct question *question, struct tt_str message,
+static bool hint_grant(const struct site_request *request, struct tt_str message,
                             struct tt_buf *text)
 {
     struct tt_str verb = cut_out(message, TT_STR("\" cannot "), ' ');
@@ -131,13 +131,13 @@ static bool advise_to_grant(const struct question *question, struct tt_str messa
     if (resource.len == 0) {
         (void)tt_str_cut(&subresource, '/', &resource); /* the subresource is optional */
     }
-    if (!is_plain(tt_str_c(question->user)) || !is_plain(verb) || !is_plain(resource) ||
-        !is_plain(subresource) || !is_plain(ns)) {
+    if (!is_shell_safe(tt_str_c(request->user)) || !is_shell_safe(verb) || !is_shell_safe(resource) ||
+        !is_shell_safe(subresource) || !is_shell_safe(ns)) {
         return false;
     }
     tt_buf_printf(text,
                   "this site controls the permissions of %s. Its administrators can see how to grant this one with: tuttictl why --can %s %.*s %.*s",
-                  question->user, question->user, TT_STR_ARG(verb), TT_STR_ARG(resource));
+                  request->user, request->user, TT_STR_ARG(verb), TT_STR_ARG(resource));
     if (subresource.len > 0) {
         tt_buf_printf(text, " --subresource=%.*s", TT_STR_ARG(subresource));
     }
@@ -147,52 +147,52 @@ static bool advise_to_grant(const struct question *question, struct tt_str messa
     return true;
 }
 
-bool question_advise(const struct question *question, struct tt_str refusal, struct tt_buf *text)
+bool site_request_hint(const struct site_request *request, struct tt_str rejection, struct tt_buf *text)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     yyjson_doc *doc = NULL;
-    if (tt_json_read(arena, refusal, &doc, NULL) != TT_OK) {
+    if (tt_json_read(arena, rejection, &doc, NULL) != TT_OK) {
         return false;
     }
     struct tt_str message = tt_json_get_str(yyjson_doc_get_root(doc), "message");
     if (tt_str_find_str(message, TT_STR("\" cannot impersonate resource ")) >= 0) {
         tt_buf_printf(text,
                       "this site does not admit %s: its administrators must allow the site agent to impersonate that user; see docs/guides/sites/sites.md",
-                      question->user);
+                      request->user);
         return true;
     }
-    if (!tt_str_eq_c(cut_out(message, TT_STR(" User \""), '"'), question->user)) {
+    if (!tt_str_eq_c(cut_out(message, TT_STR(" User \""), '"'), request->user)) {
         return false; /* e.g. a quota or policy, which explains itself */
     }
-    return advise_to_grant(question, message, text);
+    return hint_grant(request, message, text);
 }
 
-void question_log(const struct question *question, int status)
+void site_request_log(const struct site_request *request, int status)
 {
-    struct tt_str rest = tt_str_c(question->path);
+    struct tt_str rest = tt_str_c(request->path);
     struct tt_str path;
-    bool is_session = question->upgrade != NULL;
-    if ((question->is_change || is_session) && tt_str_cut(&rest, '?', &path)) {
+    bool is_session = request->upgrade != NULL;
+    if ((request->is_write || is_session) && tt_str_cut(&rest, '?', &path)) {
         TT_LOG(TT_LOG_INFO, "site",
                is_session ? "a hub user requested a session"
                           : "a hub user requested a write",
-               TT_F_C("user", question->user),
-               TT_F_C("method", question->is_change ? question->method
-                                : question->is_post ? "POST"
+               TT_F_C("user", request->user),
+               TT_F_C("method", request->is_write ? request->method
+                                : request->is_post ? "POST"
                                                     : "GET"),
                TT_F_STR("path", path), TT_F_I64("status", status));
     }
 }
 
-void question_fini(struct question *question)
+void site_request_fini(struct site_request *request)
 {
-    tt_free(question->user);
-    tt_free(question->group);
-    tt_free(question->path);
-    tt_free(question->accept);
-    tt_free(question->method);
-    tt_free(question->type);
-    tt_free(question->key);
-    tt_free(question->upgrade);
-    tt_free(question->header);
+    tt_free(request->user);
+    tt_free(request->group);
+    tt_free(request->path);
+    tt_free(request->accept);
+    tt_free(request->method);
+    tt_free(request->type);
+    tt_free(request->key);
+    tt_free(request->upgrade);
+    tt_free(request->header);
 }

@@ -11,16 +11,16 @@
 
 #include "base/buf.h"
 
-enum { QUESTION_SIZE_MAX = 32 << 10 };
-struct question {
+enum { SITE_REQUEST_SIZE_MAX = 32 << 10 };
+struct site_request {
     uint64_t id;  /* echoed in the response */
     char *user;   /* "site:HUB/alice" */
     char *group;  /* "site:HUB"; other groups are not forwarded */
     char *path;   /* absolute, with the query */
     char *accept; /* NULL = JSON */
-    bool is_gone; /* cancels the request; only id is set */
+    bool is_canceled; /* cancels the request; only id is set */
     /* A write, whose body must be fetched separately: */
-    bool is_change;
+    bool is_write;
     char *method; /* e.g. "PATCH" */
     char *type;   /* content type; NULL = JSON */
     char *key;    /* Tutti-Request-Id; NULL = none */
@@ -31,16 +31,16 @@ struct question {
     char *upgrade; /* session protocol; NULL = not a session */
     char *header;  /* validated; see tt_site_handshake_read */
 };
-int question_parse(struct tt_str text, const char *home_name, struct question *ret_question,
+int site_request_parse(struct tt_str text, const char *hub_name, struct site_request *ret_request,
                    struct tt_err *err) TT_MUST_USE;
 /* Writes a hint on how the site's administrators can resolve the 403 Status `rejection`. Returns
  * false if there is no hint, as when the cause is not a missing permission. */
-bool question_advise(const struct question *question, struct tt_str refusal, struct tt_buf *text);
+bool site_request_hint(const struct site_request *request, struct tt_str rejection, struct tt_buf *text);
 /* Logs a write or session for the site's administrators; reads are not logged. `status` is the HTTP
  * status of the response. */
-void question_log(const struct question *question, int status);
-void question_fini(struct question *question); /* accepts a zeroed struct */
+void site_request_log(const struct site_request *request, int status);
+void site_request_fini(struct site_request *request); /* accepts a zeroed struct */
 /* Writes a Status for `err` to `buf` and returns its HTTP status code. */
-int question_refuse(struct tt_buf *buf, const struct tt_err *err);
+int site_request_error(struct tt_buf *buf, const struct tt_err *err);
 
 #endif

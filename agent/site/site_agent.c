@@ -19,21 +19,21 @@ enum { MAILBOX_MAX = 64, CONNECTIONS_MAX = 1, TICK_MS = 1000, SIGNALS = 3, SIDES
 
 /* The connection to one of the two clusters. */
 struct side {
-    const struct link_side *options; /* borrowed */
+    const struct site_side *options; /* borrowed */
     struct tt_tls_context *tls;      /* owned reference; reloads the files */
     struct tt_api_client *client;    /* owned; NULL = not open */
     struct identity identity;        /* same lifetime as the client */
 };
-struct link {
+struct site_agent {
     const char *name;                     /* site name; borrowed */
-    struct side home, here;
+    struct side hub, local;
     struct tt_registry *registry;         /* owned */
     struct tt_loop *loop;                 /* owned; run by the main thread */
     struct report *report;                /* owned; NULL = not open */
     struct deliver *deliver;              /* owned; NULL = not open */
     struct proxy *proxy;                  /* owned; NULL = not open */
     char owner[256];                      /* identity URI in the site's certificate */
-    char home_name[TT_CLUSTER_NAME_SIZE]; /* cluster name in that certificate */
+    char hub_name[TT_CLUSTER_NAME_SIZE]; /* cluster name in that certificate */
     uv_signal_t signals[SIGNALS];         /* SIGTERM, SIGINT, SIGHUP; open while the loop runs */
     struct tt_timer tick;                 /* renews and reloads certificates */
     struct tt_err failure;                /* startup error raised on the loop */
@@ -67,25 +67,25 @@ static void tick_side(struct side *side)
 
 static void tick_fired(struct tt_timer *timer)
 {
-    struct link *link = TT_CONTAINER_OF(timer, struct link, tick);
-    tick_side(&link->home);
-    tick_side(&link->here);
+    struct site_agent *agent = TT_CONTAINER_OF(timer, struct site_agent, tick);
+    tick_side(&agent->hub);
+    tick_side(&agent->local);
 }
 
 static void on_signal(uv_signal_t *handle, int signum)
 {
-    struct link *link = handle->data;
+    struct site_agent *agent = handle->data;
     if (signum == SIGHUP) {
-        tick_fired(&link->tick);
+        tick_fired(&agent->tick);
         return;
     }
     TT_LOG(TT_LOG_INFO, "site", "stopping", TT_F_I64("signal", signum));
-    tt_loop_stop(link->loop);
+    tt_loop_stop(agent->loop);
 }
 
 /* ---- start ---- */
 
-static int open_tls(struct side *side, const struct link_side *options, struct tt_err *err)
+static int open_tls(struct side *side, const struct site_side *options, struct tt_err *err)
 {
     const struct tt_tls_config config = {.cert_path = options->cert_path,
                                          .key_path = options->key_path,
@@ -96,16 +96,16 @@ static int open_tls(struct side *side, const struct link_side *options, struct t
     return r == TT_OK ? r : TT_WRAP(err, r, "load the certificate of %s", options->name);
 }
 
-static int open_client(struct link *link, struct side *side, struct tt_err *err)
+static int open_client(struct site_agent *agent, struct side *side, struct tt_err *err)
 {
     struct tt_kubeconfig servers = {.endpoint_count = side->options->endpoint_count};
     memcpy(servers.endpoint, side->options->endpoint, sizeof servers.endpoint);
-    const struct tt_api_client_config config = {.loop = link->loop,
+    const struct tt_api_client_config config = {.loop = agent->loop,
                                                 .kubeconfig = &servers,
                                                 .tls = side->tls,
                                                 .user_agent = "tuttid-site",
                                                 .connections_max = CONNECTIONS_MAX,
-                                                .keepalive_ms = LINK_KEEPALIVE_MS};
+                                                .keepalive_ms = SITE_KEEPALIVE_MS};
     int r = tt_api_client_new(&config, &side->client, err);
     if (r == TT_OK) {
         identity_init(&side->identity, &side->options->files, side->client);
@@ -113,58 +113,58 @@ static int open_client(struct link *link, struct side *side, struct tt_err *err)
     return r;
 }
 
-static int open_parts(struct link *link, struct tt_err *err)
+static int open_components(struct site_agent *agent, struct tt_err *err)
 {
-    int r = open_client(link, &link->home, err);
+    int r = open_client(agent, &agent->hub, err);
     if (r == TT_OK) {
-        r = open_client(link, &link->here, err);
+        r = open_client(agent, &agent->local, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    const struct report_config report = {.loop = link->loop,
-                                         .home = link->home.client,
-                                         .here = link->here.client,
+    const struct report_config report = {.loop = agent->loop,
+                                         .hub = agent->hub.client,
+                                         .local = agent->local.client,
                                          .clock = tt_clock_real(),
-                                         .name = link->name};
-    link->report = report_new(&report);
-    const struct deliver_config deliver = {.loop = link->loop,
-                                           .home = link->home.client,
-                                           .here = link->here.client,
-                                           .registry = link->registry,
+                                         .name = agent->name};
+    agent->report = report_new(&report);
+    const struct deliver_config deliver = {.loop = agent->loop,
+                                           .hub = agent->hub.client,
+                                           .local = agent->local.client,
+                                           .registry = agent->registry,
                                            .clock = tt_clock_real(),
-                                           .name = link->name,
-                                           .owner = link->owner};
-    r = deliver_new(&deliver, &link->deliver, err);
-    const struct proxy_config proxy = {.loop = link->loop,
-                                       .home = link->home.options,
-                                       .home_tls = link->home.tls,
-                                       .here = link->here.client,
-                                       .here_side = link->here.options,
-                                       .here_tls = link->here.tls,
-                                       .home_name = link->home_name};
-    return r == TT_OK ? proxy_new(&proxy, &link->proxy, err) : r;
+                                           .name = agent->name,
+                                           .owner = agent->owner};
+    r = deliver_new(&deliver, &agent->deliver, err);
+    const struct proxy_config proxy = {.loop = agent->loop,
+                                       .hub = agent->hub.options,
+                                       .hub_tls = agent->hub.tls,
+                                       .local = agent->local.client,
+                                       .local_side = agent->local.options,
+                                       .local_tls = agent->local.tls,
+                                       .hub_name = agent->hub_name};
+    return r == TT_OK ? proxy_new(&proxy, &agent->proxy, err) : r;
 }
 
 static void loop_started(void *ctx)
 {
     static const int numbers[SIGNALS] = {SIGTERM, SIGINT, SIGHUP};
-    struct link *link = ctx;
+    struct site_agent *agent = ctx;
     for (size_t i = 0; i < SIGNALS; i++) {
-        int r = uv_signal_init(tt_loop_uv(link->loop), &link->signals[i]);
+        int r = uv_signal_init(tt_loop_uv(agent->loop), &agent->signals[i]);
         TT_ASSERT(r == 0);
-        link->signals[i].data = link;
-        r = uv_signal_start(&link->signals[i], on_signal, numbers[i]);
+        agent->signals[i].data = agent;
+        r = uv_signal_start(&agent->signals[i], on_signal, numbers[i]);
         TT_ASSERT(r == 0);
     }
-    tt_timer_init(&link->tick, link->loop, tick_fired);
-    tt_timer_start(&link->tick, TICK_MS, TICK_MS);
-    if (open_parts(link, &link->failure) != TT_OK) {
-        tt_loop_stop(link->loop);
+    tt_timer_init(&agent->tick, agent->loop, tick_fired);
+    tt_timer_start(&agent->tick, TICK_MS, TICK_MS);
+    if (open_components(agent, &agent->failure) != TT_OK) {
+        tt_loop_stop(agent->loop);
         return;
     }
-    TT_LOG(TT_LOG_INFO, "site", "site agent started", TT_F_C("name", link->name));
-    tt_service_tell("READY=1");
+    TT_LOG(TT_LOG_INFO, "site", "site agent started", TT_F_C("name", agent->name));
+    tt_service_notify("READY=1");
 }
 
 /* ---- stop ---- */
@@ -178,20 +178,20 @@ static void client_closed(void *ctx)
 
 static void report_closed(void *ctx)
 {
-    struct link *link = ctx;
-    link->report = NULL;
+    struct site_agent *agent = ctx;
+    agent->report = NULL;
 }
 
 static void deliver_closed(void *ctx)
 {
-    struct link *link = ctx;
-    link->deliver = NULL;
+    struct site_agent *agent = ctx;
+    agent->deliver = NULL;
 }
 
 static void proxy_closed(void *ctx)
 {
-    struct link *link = ctx;
-    link->proxy = NULL;
+    struct site_agent *agent = ctx;
+    agent->proxy = NULL;
 }
 
 static void close_side(struct side *side)
@@ -203,97 +203,97 @@ static void close_side(struct side *side)
 
 static void loop_stopping(void *ctx)
 {
-    struct link *link = ctx;
+    struct site_agent *agent = ctx;
     for (size_t i = 0; i < SIGNALS; i++) {
-        uv_close((uv_handle_t *)&link->signals[i], NULL);
+        uv_close((uv_handle_t *)&agent->signals[i], NULL);
     }
-    tt_timer_close(&link->tick, NULL);
-    if (link->report != NULL) {
-        report_close(link->report, report_closed, link);
+    tt_timer_close(&agent->tick, NULL);
+    if (agent->report != NULL) {
+        report_close(agent->report, report_closed, agent);
     }
-    if (link->deliver != NULL) {
-        deliver_close(link->deliver, deliver_closed, link);
+    if (agent->deliver != NULL) {
+        deliver_close(agent->deliver, deliver_closed, agent);
     }
-    if (link->proxy != NULL) {
-        proxy_close(link->proxy, proxy_closed, link);
+    if (agent->proxy != NULL) {
+        proxy_close(agent->proxy, proxy_closed, agent);
     }
-    close_side(&link->home);
-    close_side(&link->here);
+    close_side(&agent->hub);
+    close_side(&agent->local);
 }
 
 /* ---- lifecycle ---- */
 
-static int read_owner(struct link *link, const struct link_side *home, struct tt_err *err)
+static int read_owner(struct site_agent *agent, const struct site_side *hub, struct tt_err *err)
 {
     struct tt_buf pem;
     struct tt_pki_info info;
-    int r = tt_file_read(home->cert_path, TT_PKI_PEM_SIZE_MAX, &pem, err);
+    int r = tt_file_read(hub->cert_path, TT_PKI_PEM_SIZE_MAX, &pem, err);
     if (r == TT_OK) {
         r = tt_pki_cert_info(tt_buf_view(&pem), &info, err);
         tt_buf_fini(&pem);
     }
     if (r == TT_OK && info.identity.role != TT_IDENTITY_SITE) {
         r = TT_FAIL(err, TT_EBADREQUEST,
-                    "%s is for %s, not for a site: obtain one with tuttictl site join", home->cert_path,
+                    "%s is for %s, not for a site: obtain one with tuttictl site join", hub->cert_path,
                     info.identity.uri);
     }
     if (r == TT_OK) {
-        _Static_assert(sizeof link->owner == sizeof info.identity.uri, "it is copied whole");
-        memcpy(link->owner, info.identity.uri, sizeof link->owner);
-        memcpy(link->home_name, info.identity.cluster, sizeof link->home_name);
+        _Static_assert(sizeof agent->owner == sizeof info.identity.uri, "it is copied whole");
+        memcpy(agent->owner, info.identity.uri, sizeof agent->owner);
+        memcpy(agent->hub_name, info.identity.cluster, sizeof agent->hub_name);
     }
     return r;
 }
 
-int link_new(const struct link_options *options, struct link **ret_link, struct tt_err *err)
+int site_agent_new(const struct site_options *options, struct site_agent **ret_agent, struct tt_err *err)
 {
-    struct link *link = TT_NEW(struct link);
+    struct site_agent *agent = TT_NEW(struct site_agent);
     const struct tt_loop_config config = {.name = "site",
                                           .mailbox_max = MAILBOX_MAX,
                                           .on_start = loop_started,
                                           .on_stop = loop_stopping,
-                                          .ctx = link};
-    tt_err_init(&link->failure);
-    link->name = options->home.name;
-    int r = read_owner(link, &options->home, err);
+                                          .ctx = agent};
+    tt_err_init(&agent->failure);
+    agent->name = options->hub.name;
+    int r = read_owner(agent, &options->hub, err);
     if (r == TT_OK) {
-        r = open_tls(&link->home, &options->home, err);
+        r = open_tls(&agent->hub, &options->hub, err);
     }
     if (r == TT_OK) {
-        r = open_tls(&link->here, &options->here, err);
+        r = open_tls(&agent->local, &options->local, err);
     }
     if (r == TT_OK) {
-        r = tt_registry_new(&link->registry, err);
+        r = tt_registry_new(&agent->registry, err);
     }
     if (r == TT_OK) {
-        link->loop = tt_loop_new(&config, err);
-        r = link->loop != NULL ? TT_OK : TT_EINTERNAL;
+        agent->loop = tt_loop_new(&config, err);
+        r = agent->loop != NULL ? TT_OK : TT_EINTERNAL;
     }
     if (r != TT_OK) {
-        link_free(link);
+        site_agent_free(agent);
         return r;
     }
-    *ret_link = link;
+    *ret_agent = agent;
     return TT_OK;
 }
 
-int link_run(struct link *link, struct tt_err *err)
+int site_agent_run(struct site_agent *agent, struct tt_err *err)
 {
-    tt_loop_run_here(link->loop);
-    if (link->failure.code != TT_OK && err != NULL) {
-        *err = link->failure;
+    tt_loop_run_here(agent->loop);
+    if (agent->failure.code != TT_OK && err != NULL) {
+        *err = agent->failure;
     }
-    return link->failure.code;
+    return agent->failure.code;
 }
 
-void link_free(struct link *link)
+void site_agent_free(struct site_agent *agent)
 {
-    if (link == NULL) {
+    if (agent == NULL) {
         return;
     }
-    tt_loop_free(link->loop);
-    tt_registry_free(link->registry);
-    tt_tls_context_unref(link->home.tls);
-    tt_tls_context_unref(link->here.tls);
-    tt_free(link);
+    tt_loop_free(agent->loop);
+    tt_registry_free(agent->registry);
+    tt_tls_context_unref(agent->hub.tls);
+    tt_tls_context_unref(agent->local.tls);
+    tt_free(agent);
 }

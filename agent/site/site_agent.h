@@ -13,10 +13,10 @@
 
 #include "agent/site/site_agent_options.h"
 
-struct link;
-int link_new(const struct link_options *options, struct link **ret_link,
+struct site_agent;
+int site_agent_new(const struct site_options *options, struct site_agent **ret_agent,
              struct tt_err *err) TT_MUST_USE;
-int link_run(struct link *link, struct tt_err *err) TT_MUST_USE; /* until SIGTERM */
-void link_free(struct link *link);                               /* accepts NULL */
+int site_agent_run(struct site_agent *agent, struct tt_err *err) TT_MUST_USE; /* until SIGTERM */
+void site_agent_free(struct site_agent *agent);                               /* accepts NULL */
 
 #endif

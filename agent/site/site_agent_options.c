@@ -5,24 +5,24 @@
 
 enum { OPTION_COUNT = 11, COMMAND_ONLY = 2 };
 
-static void fill_table(struct link_options *o, struct tt_option table[OPTION_COUNT])
+static void fill_table(struct site_options *o, struct tt_option table[OPTION_COUNT])
 {
     const struct tt_option options[OPTION_COUNT] = {
-        {"name", 'n', TT_OPTION_STRING, &o->home.name, "NAME",
+        {"name", 'n', TT_OPTION_STRING, &o->hub.name, "NAME",
          "Name under which this site joined the hub (required)"},
-        {"hub", 0, TT_OPTION_STRING, &o->home.servers, "URL,…",
+        {"hub", 0, TT_OPTION_STRING, &o->hub.servers, "URL,…",
          "Comma-separated URLs of the hub's servers (required)"},
         TT_OPTION_ALIAS_OF("home", "hub"),
-        {"hub-pki", 0, TT_OPTION_STRING, &o->home.pki, "DIR",
+        {"hub-pki", 0, TT_OPTION_STRING, &o->hub.pki, "DIR",
          "Output directory of \"tuttictl site join\", with NAME.crt, NAME.key and ca.crt "
          "(required)"},
         TT_OPTION_ALIAS_OF("home-pki", "hub-pki"),
-        {"server", 's', TT_OPTION_STRING, &o->here.servers, "URL,…",
+        {"server", 's', TT_OPTION_STRING, &o->local.servers, "URL,…",
          "Comma-separated URLs of this cluster's servers (required)"},
-        {"user", 'u', TT_OPTION_STRING, &o->here.name, "NAME",
+        {"user", 'u', TT_OPTION_STRING, &o->local.name, "NAME",
          "Local user of the site agent, whose permissions limit what the hub can do here (default: "
          "site)"},
-        {"pki", 0, TT_OPTION_STRING, &o->here.pki, "DIR",
+        {"pki", 0, TT_OPTION_STRING, &o->local.pki, "DIR",
          "Directory with USER.crt, USER.key and this cluster's ca.crt (required)"},
         {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
          "Log level: debug, info, warn or error (default: info)"},
@@ -33,9 +33,9 @@ static void fill_table(struct link_options *o, struct tt_option table[OPTION_COU
     memcpy(table, options, sizeof options);
 }
 
-void link_options_help(struct tt_buf *buf)
+void site_options_help(struct tt_buf *buf)
 {
-    struct link_options none = {.log_level = NULL};
+    struct site_options none = {.log_level = NULL};
     struct tt_option table[OPTION_COUNT];
     fill_table(&none, table);
     tt_buf_c(buf, "Usage: tuttid site [OPTIONS]\n\n"
@@ -47,7 +47,7 @@ void link_options_help(struct tt_buf *buf)
                   "While the hub is unreachable, this cluster keeps running unchanged.\n");
 }
 
-static int check_side(struct link_side *side, enum tt_role role, const char *option,
+static int check_side(struct site_side *side, enum tt_role role, const char *option,
                       struct tt_err *err)
 {
     int r = agent_servers_parse(side->servers, option, side->endpoint, &side->endpoint_count, err);
@@ -77,10 +77,10 @@ static int check_side(struct link_side *side, enum tt_role role, const char *opt
                : TT_FAIL(err, TT_EBADREQUEST, "the path of ca.crt is too long");
 }
 
-int link_options_parse(int argc, char **argv, struct link_options *ret, struct tt_err *err)
+int site_options_parse(int argc, char **argv, struct site_options *ret, struct tt_err *err)
 {
-    struct link_options *o = ret;
-    *o = (struct link_options){.here = {.name = "site"}, .log_level = "info"};
+    struct site_options *o = ret;
+    *o = (struct site_options){.local = {.name = "site"}, .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(o, table);
     const struct tt_option_set set = {table, OPTION_COUNT};
@@ -88,17 +88,17 @@ int link_options_parse(int argc, char **argv, struct link_options *ret, struct t
     if (r != TT_OK || o->help) {
         return r;
     }
-    if (o->home.name == NULL) {
+    if (o->hub.name == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--name is required: see tuttid site --help");
     }
     if (!tt_log_level_parse(tt_str_c(o->log_level), &o->level)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--log-level must be debug, info, warn or error");
     }
-    r = check_side(&o->home, TT_IDENTITY_SITE, "--hub", err);
-    return r == TT_OK ? check_side(&o->here, TT_IDENTITY_USER, "--server", err) : r;
+    r = check_side(&o->hub, TT_IDENTITY_SITE, "--hub", err);
+    return r == TT_OK ? check_side(&o->local, TT_IDENTITY_USER, "--server", err) : r;
 }
 
-void link_options_free(struct link_options *options)
+void site_options_free(struct site_options *options)
 {
     tt_buf_fini(&options->config.text);
     tt_free(options);

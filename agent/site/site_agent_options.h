@@ -11,9 +11,9 @@
 #include "base/options.h"
 
 /* Longer than the heartbeat interval, so only connections that carry no heartbeats are pinged. */
-enum { LINK_KEEPALIVE_MS = 15000 };
+enum { SITE_KEEPALIVE_MS = 15000 };
 /* One of the two clusters, and the site agent's identity there. */
-struct link_side {
+struct site_side {
     const char *servers;                           /* comma-separated URLs */
     const char *pki;                               /* directory of NAME.crt, NAME.key and ca.crt */
     const char *name;                              /* name in the certificate */
@@ -22,9 +22,9 @@ struct link_side {
     char cert_path[512], key_path[512], ca_path[512]; /* files in pki */
     struct identity_files files;                      /* points to the paths above */
 };
-struct link_options {
-    struct link_side home;        /* its name is the site's name */
-    struct link_side here;        /* its name is the local user's name */
+struct site_options {
+    struct site_side hub;        /* its name is the site's name */
+    struct site_side local;        /* its name is the local user's name */
     const char *log_level;
     enum tt_log_level level;      /* parsed log_level */
     struct tt_option_file config; /* --config file */
@@ -32,9 +32,9 @@ struct link_options {
 };
 
 /* Parses and validates the options. *ret points into itself and must not be moved. */
-int link_options_parse(int argc, char **argv, struct link_options *ret,
+int site_options_parse(int argc, char **argv, struct site_options *ret,
                        struct tt_err *err) TT_MUST_USE;
-void link_options_free(struct link_options *options); /* also frees `options` itself */
-void link_options_help(struct tt_buf *buf);
+void site_options_free(struct site_options *options); /* also frees `options` itself */
+void site_options_help(struct tt_buf *buf);
 
 #endif

@@ -10,15 +10,15 @@
 #include "lib/http/tunnel.h"
 
 enum {
-    PIECE_SIZE_MAX = 128 << 10,
-    HELD_SIZE_MAX = 4 << 20, /* fits the data in flight after a pause */
+    CHUNK_SIZE_MAX = 128 << 10,
+    BUFFER_SIZE_MAX = 4 << 20, /* fits the data in flight after a pause */
     PAUSE_SIZE = 256 << 10,
     PATH_SIZE_MAX = 1024,
     BROKEN = 502,
 };
 
 /* The request to the hub for one direction; at most one is in flight. */
-struct errand {
+struct transfer {
     struct tt_api_call call;    /* a POST to the link subresource */
     struct tt_buf path;
     struct tt_http_header type; /* explicit Content-Type, for an empty body */
@@ -26,17 +26,17 @@ struct errand {
 };
 struct stream {
     struct stream_config config;      /* copied */
-    struct question question;         /* owned */
+    struct site_request request;         /* owned */
     struct tt_http_header headers[2]; /* impersonation headers */
     struct tt_api_call source;        /* the local request, unless this is a session */
     bool is_source_running;           /* its done callback is pending */
     struct tt_http_tunnel *tunnel;    /* sessions only; NULL once closed */
-    struct tt_buf held;               /* response data not yet sent */
+    struct tt_buf buffered;               /* response data not yet sent */
     struct tt_buf sent;               /* body of the current upload */
-    struct errand give, take;         /* response chunks; the client's input */
+    struct transfer upload, download;         /* response chunks; the client's input */
     int status;                       /* response status; 0 = not started */
-    bool is_told;                     /* the status has been sent to the hub */
-    bool is_over;                     /* the local response has ended */
+    bool is_announced;                     /* the status has been sent to the hub */
+    bool is_eof;                     /* the local response has ended */
     bool is_broken;                   /* it ended with an error */
     bool is_last;                     /* the current upload is the last */
     bool is_stopped;                  /* all calls are being canceled */
@@ -45,15 +45,15 @@ struct stream {
 static void end_when_done(struct stream *stream)
 {
     if (!stream->is_stopped || stream->is_source_running || stream->tunnel != NULL ||
-        stream->give.is_running || stream->take.is_running) {
+        stream->upload.is_running || stream->download.is_running) {
         return;
     }
     stream->config.ended(stream->config.ctx, stream);
-    question_fini(&stream->question);
-    tt_buf_fini(&stream->held);
+    site_request_fini(&stream->request);
+    tt_buf_fini(&stream->buffered);
     tt_buf_fini(&stream->sent);
-    tt_buf_fini(&stream->give.path);
-    tt_buf_fini(&stream->take.path);
+    tt_buf_fini(&stream->upload.path);
+    tt_buf_fini(&stream->download.path);
     tt_free(stream);
 }
 
@@ -62,8 +62,8 @@ static void stop(struct stream *stream)
 {
     stream->is_stopped = true;
     tt_api_call_cancel(&stream->source);
-    tt_api_call_cancel(&stream->give.call);
-    tt_api_call_cancel(&stream->take.call);
+    tt_api_call_cancel(&stream->upload.call);
+    tt_api_call_cancel(&stream->download.call);
     if (stream->tunnel != NULL) {
         tt_http_tunnel_close(stream->tunnel);
     }
@@ -71,41 +71,41 @@ static void stop(struct stream *stream)
 
 /* ---- sending to the hub ---- */
 
-static void post(struct stream *stream, struct errand *errand, struct tt_str body,
+static void post(struct stream *stream, struct transfer *transfer, struct tt_str body,
                  void (*done)(struct tt_api_call *call, const struct tt_err *err))
 {
-    const char *type = stream->source.answer_type;
+    const char *type = stream->source.response_type;
     struct tt_err err;
     tt_err_init(&err);
-    errand->type = (struct tt_http_header){TT_STR("content-type"), tt_str_c(type)};
-    errand->call = (struct tt_api_call){.method = "POST",
-                                        .path = tt_buf_view(&errand->path),
+    transfer->type = (struct tt_http_header){TT_STR("content-type"), tt_str_c(type)};
+    transfer->call = (struct tt_api_call){.method = "POST",
+                                        .path = tt_buf_view(&transfer->path),
                                         .body = body,
                                         .content_type = type[0] != '\0' ? type : NULL,
-                                        .more_headers = &errand->type,
-                                        .more_header_count = body.len == 0 && type[0] != '\0',
+                                        .extra_headers = &transfer->type,
+                                        .extra_header_count = body.len == 0 && type[0] != '\0',
                                         .timeout_ms = UINT64_MAX,
                                         .done = done,
                                         .ctx = stream};
-    errand->is_running = tt_api_call_start(stream->config.home, &errand->call, &err) == TT_OK;
-    if (!errand->is_running) {
+    transfer->is_running = tt_api_call_start(stream->config.hub, &transfer->call, &err) == TT_OK;
+    if (!transfer->is_running) {
         stop(stream); /* the connection is closing */
     }
 }
 
-static void take_next(struct stream *stream);
-static void give_next(struct stream *stream);
+static void download_next(struct stream *stream);
+static void upload_next(struct stream *stream);
 
-static void given(struct tt_api_call *call, const struct tt_err *err)
+static void uploaded(struct tt_api_call *call, const struct tt_err *err)
 {
     struct stream *stream = call->ctx;
-    stream->give.is_running = false;
+    stream->upload.is_running = false;
     if (err != NULL || stream->is_last) {
         stop(stream);
     }
     if (!stream->is_stopped) {
-        take_next(stream);
-        give_next(stream);
+        download_next(stream);
+        upload_next(stream);
     }
     end_when_done(stream);
 }
@@ -113,46 +113,46 @@ static void given(struct tt_api_call *call, const struct tt_err *err)
 /* Moves the next chunk to `sent`, and resumes the source if the buffer has drained enough. */
 static void fill(struct stream *stream)
 {
-    struct tt_str held = tt_buf_view(&stream->held);
-    size_t size = held.len < PIECE_SIZE_MAX ? held.len : PIECE_SIZE_MAX;
+    struct tt_str buffered = tt_buf_view(&stream->buffered);
+    size_t size = buffered.len < CHUNK_SIZE_MAX ? buffered.len : CHUNK_SIZE_MAX;
     tt_buf_reset(&stream->sent);
-    tt_buf_str(&stream->sent, tt_str_head(held, size));
-    tt_buf_consume(&stream->held, size);
-    if (stream->tunnel != NULL && stream->held.len < PAUSE_SIZE) {
+    tt_buf_str(&stream->sent, tt_str_head(buffered, size));
+    tt_buf_consume(&stream->buffered, size);
+    if (stream->tunnel != NULL && stream->buffered.len < PAUSE_SIZE) {
         tt_http_tunnel_pause(stream->tunnel, false);
-    } else if (stream->is_source_running && stream->held.len < PAUSE_SIZE) {
+    } else if (stream->is_source_running && stream->buffered.len < PAUSE_SIZE) {
         tt_api_call_pause(&stream->source, false);
     }
 }
 
-static void give_next(struct stream *stream)
+static void upload_next(struct stream *stream)
 {
-    bool has_news = !stream->is_told || stream->held.len > 0 || stream->is_over;
-    if (stream->is_stopped || stream->give.is_running || stream->status == 0 || !has_news) {
+    bool has_data = !stream->is_announced || stream->buffered.len > 0 || stream->is_eof;
+    if (stream->is_stopped || stream->upload.is_running || stream->status == 0 || !has_data) {
         return;
     }
-    if (stream->is_told) {
+    if (stream->is_announced) {
         fill(stream);
     } /* otherwise `sent` already holds the first body */
     stream->is_last =
-        stream->is_over && stream->held.len == 0 && (stream->is_told || stream->status >= 300);
-    int status = !stream->is_told                       ? stream->status
+        stream->is_eof && stream->buffered.len == 0 && (stream->is_announced || stream->status >= 300);
+    int status = !stream->is_announced                       ? stream->status
                  : stream->is_last && stream->is_broken ? BROKEN
                                                         : 200;
-    stream->is_told = true;
-    tt_buf_reset(&stream->give.path);
-    tt_buf_printf(&stream->give.path, "%s?id=%" PRIu64 "&status=%d%s", stream->config.path,
-                  stream->question.id, status, stream->is_last ? "" : "&more");
-    post(stream, &stream->give, tt_buf_view(&stream->sent), given);
+    stream->is_announced = true;
+    tt_buf_reset(&stream->upload.path);
+    tt_buf_printf(&stream->upload.path, "%s?id=%" PRIu64 "&status=%d%s", stream->config.path,
+                  stream->request.id, status, stream->is_last ? "" : "&more");
+    post(stream, &stream->upload, tt_buf_view(&stream->sent), uploaded);
 }
 
 /* Sends the error in `sent` as the whole response. */
-static void refuse(struct stream *stream, int status)
+static void reject(struct stream *stream, int status)
 {
-    question_log(&stream->question, status);
+    site_request_log(&stream->request, status);
     stream->status = status;
-    stream->is_over = true;
-    give_next(stream);
+    stream->is_eof = true;
+    upload_next(stream);
 }
 
 /* ---- watches and logs ---- */
@@ -161,21 +161,21 @@ static void source_started(struct tt_api_call *call)
 {
     struct stream *stream = call->ctx;
     stream->status = call->status;
-    give_next(stream);
+    upload_next(stream);
 }
 
 static void source_data(struct tt_api_call *call, struct tt_str bytes)
 {
     struct stream *stream = call->ctx;
-    if (tt_buf_ok(&stream->held)) {
-        tt_buf_str(&stream->held, bytes);
+    if (tt_buf_ok(&stream->buffered)) {
+        tt_buf_str(&stream->buffered, bytes);
     }
-    if (!tt_buf_ok(&stream->held)) { /* unreachable: the source is paused long before */
+    if (!tt_buf_ok(&stream->buffered)) { /* unreachable: the source is paused long before */
         tt_api_call_cancel(call);
-    } else if (stream->held.len >= PAUSE_SIZE) {
+    } else if (stream->buffered.len >= PAUSE_SIZE) {
         tt_api_call_pause(call, true);
     }
-    give_next(stream);
+    upload_next(stream);
 }
 
 static void source_done(struct tt_api_call *call, const struct tt_err *err)
@@ -184,14 +184,14 @@ static void source_done(struct tt_api_call *call, const struct tt_err *err)
     stream->is_source_running = false;
     if (stream->status != 0 || err == NULL) {
         stream->status = call->status;
-        stream->is_over = true;
+        stream->is_eof = true;
         stream->is_broken = err != NULL;
-        give_next(stream);
+        upload_next(stream);
     } else if (call->status >= 300) { /* pass the local error through */
-        tt_buf_str(&stream->sent, tt_str_head(call->answer, PIECE_SIZE_MAX));
-        refuse(stream, call->status);
+        tt_buf_str(&stream->sent, tt_str_head(call->response, CHUNK_SIZE_MAX));
+        reject(stream, call->status);
     } else {
-        refuse(stream, question_refuse(&stream->sent, err));
+        reject(stream, site_request_error(&stream->sent, err));
     }
     end_when_done(stream);
 }
@@ -199,48 +199,48 @@ static void source_done(struct tt_api_call *call, const struct tt_err *err)
 static int open_source(struct stream *stream, struct tt_err *err)
 {
     stream->source = (struct tt_api_call){.method = "GET",
-                                          .path = tt_str_c(stream->question.path),
-                                          .accept = stream->question.accept,
-                                          .more_headers = stream->headers,
-                                          .more_header_count = 2,
+                                          .path = tt_str_c(stream->request.path),
+                                          .accept = stream->request.accept,
+                                          .extra_headers = stream->headers,
+                                          .extra_header_count = 2,
                                           .timeout_ms = UINT64_MAX,
                                           .started = source_started,
                                           .data = source_data,
                                           .done = source_done,
                                           .ctx = stream};
-    int r = tt_api_call_start(stream->config.here, &stream->source, err);
+    int r = tt_api_call_start(stream->config.local, &stream->source, err);
     stream->is_source_running = r == TT_OK;
     return r;
 }
 
 /* ---- sessions ---- */
 
-static void taken(struct tt_api_call *call, const struct tt_err *err)
+static void downloaded(struct tt_api_call *call, const struct tt_err *err)
 {
     struct stream *stream = call->ctx;
-    stream->take.is_running = false;
+    stream->download.is_running = false;
     if (err != NULL) {
         stop(stream);
     } else if (stream->tunnel != NULL && !stream->is_stopped) {
-        if (tt_http_tunnel_write(stream->tunnel, call->answer) != TT_OK) {
+        if (tt_http_tunnel_write(stream->tunnel, call->response) != TT_OK) {
             stop(stream);
         }
-        take_next(stream);
+        download_next(stream);
     }
     end_when_done(stream);
 }
 
 /* Fetches the client's next input from the hub, once the tunnel can accept it. */
-static void take_next(struct stream *stream)
+static void download_next(struct stream *stream)
 {
-    if (stream->is_stopped || stream->take.is_running || !stream->is_told ||
+    if (stream->is_stopped || stream->download.is_running || !stream->is_announced ||
         stream->tunnel == NULL || tt_http_tunnel_is_full(stream->tunnel)) {
         return;
     }
-    tt_buf_reset(&stream->take.path);
-    tt_buf_printf(&stream->take.path, "%s?id=%" PRIu64 "&ask", stream->config.path,
-                  stream->question.id);
-    post(stream, &stream->take, TT_STR(""), taken);
+    tt_buf_reset(&stream->download.path);
+    tt_buf_printf(&stream->download.path, "%s?id=%" PRIu64 "&ask", stream->config.path,
+                  stream->request.id);
+    post(stream, &stream->download, TT_STR(""), downloaded);
 }
 
 static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
@@ -249,54 +249,54 @@ static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_
     for (size_t i = 0; i < header_count; i++) {
         tt_site_handshake_write(&stream->sent, &headers[i]);
     }
-    question_log(&stream->question, 101);
+    site_request_log(&stream->request, 101);
     stream->status = 101;
-    give_next(stream);
+    upload_next(stream);
 }
 
 static void tunnel_data(void *ctx, struct tt_str bytes)
 {
     struct stream *stream = ctx;
-    tt_buf_str(&stream->held, bytes);
-    if (stream->held.len >= PAUSE_SIZE) {
+    tt_buf_str(&stream->buffered, bytes);
+    if (stream->buffered.len >= PAUSE_SIZE) {
         tt_http_tunnel_pause(stream->tunnel, true);
     }
-    give_next(stream);
+    upload_next(stream);
 }
 
 static void tunnel_writable(void *ctx)
 {
-    take_next(ctx);
+    download_next(ctx);
 }
 
 static void tunnel_closed(void *ctx, const struct tt_err *err)
 {
     struct stream *stream = ctx;
     struct tt_str body;
-    int status = tt_http_tunnel_refusal(stream->tunnel, &body);
+    int status = tt_http_tunnel_rejection(stream->tunnel, &body);
     stream->tunnel = NULL;
     if (stream->status != 0) {
-        stream->is_over = true;
+        stream->is_eof = true;
         stream->is_broken = err != NULL;
-        give_next(stream);
+        upload_next(stream);
     } else if (status >= 300) {
         tt_buf_str(&stream->sent, body);
-        refuse(stream, status);
+        reject(stream, status);
     } else if (err != NULL) {
-        refuse(stream, question_refuse(&stream->sent, err));
+        reject(stream, site_request_error(&stream->sent, err));
     } /* otherwise it was closed by stop() */
     end_when_done(stream);
 }
 
 static int open_tunnel(struct stream *stream, struct tt_err *err)
 {
-    const struct question *question = &stream->question;
+    const struct site_request *request = &stream->request;
     const struct tt_endpoint *server =
-        &stream->config.here_side->endpoint[tt_api_client_endpoint(stream->config.here)];
+        &stream->config.local_side->endpoint[tt_api_client_endpoint(stream->config.local)];
     struct tt_http_header own[TT_SITE_HANDSHAKE_MAX];
     struct tt_http_repeated headers[TT_SITE_HANDSHAKE_MAX + 2];
     size_t count;
-    int r = tt_site_handshake_read(tt_str_c(question->header), own, &count, err);
+    int r = tt_site_handshake_read(tt_str_c(request->header), own, &count, err);
     if (r != TT_OK) {
         return r;
     }
@@ -306,13 +306,13 @@ static int open_tunnel(struct stream *stream, struct tt_err *err)
     }
     const struct tt_http_tunnel_config config = {
         .loop = stream->config.loop,
-        .tls = stream->config.here_tls,
+        .tls = stream->config.local_tls,
         .host = server->host,
         .port = server->port,
         .server_name = server->host,
-        .method = question->is_post ? "POST" : "GET",
-        .path = tt_str_c(question->path),
-        .upgrade = tt_str_c(question->upgrade),
+        .method = request->is_post ? "POST" : "GET",
+        .path = tt_str_c(request->path),
+        .upgrade = tt_str_c(request->upgrade),
         .handshake = headers,
         .events = {tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed},
         .ctx = stream};
@@ -321,33 +321,33 @@ static int open_tunnel(struct stream *stream, struct tt_err *err)
 
 /* ---- lifecycle ---- */
 
-struct stream *stream_start(const struct stream_config *config, struct question *question)
+struct stream *stream_start(const struct stream_config *config, struct site_request *request)
 {
     struct stream *stream = TT_NEW(struct stream);
     struct tt_err err;
     tt_err_init(&err);
     stream->config = *config;
-    stream->question = *question;
-    *question = (struct question){.id = 0};
+    stream->request = *request;
+    *request = (struct site_request){.id = 0};
     stream->headers[0] =
-        (struct tt_http_header){TT_STR("impersonate-user"), tt_str_c(stream->question.user)};
+        (struct tt_http_header){TT_STR("impersonate-user"), tt_str_c(stream->request.user)};
     stream->headers[1] =
-        (struct tt_http_header){TT_STR("impersonate-group"), tt_str_c(stream->question.group)};
-    tt_buf_init(&stream->held, HELD_SIZE_MAX);
-    tt_buf_init(&stream->sent, PIECE_SIZE_MAX);
-    tt_buf_init(&stream->give.path, PATH_SIZE_MAX);
-    tt_buf_init(&stream->take.path, PATH_SIZE_MAX);
+        (struct tt_http_header){TT_STR("impersonate-group"), tt_str_c(stream->request.group)};
+    tt_buf_init(&stream->buffered, BUFFER_SIZE_MAX);
+    tt_buf_init(&stream->sent, CHUNK_SIZE_MAX);
+    tt_buf_init(&stream->upload.path, PATH_SIZE_MAX);
+    tt_buf_init(&stream->download.path, PATH_SIZE_MAX);
     int r =
-        stream->question.upgrade != NULL ? open_tunnel(stream, &err) : open_source(stream, &err);
+        stream->request.upgrade != NULL ? open_tunnel(stream, &err) : open_source(stream, &err);
     if (r != TT_OK) {
-        refuse(stream, question_refuse(&stream->sent, &err));
+        reject(stream, site_request_error(&stream->sent, &err));
     }
     return stream;
 }
 
 uint64_t stream_id(const struct stream *stream)
 {
-    return stream->question.id;
+    return stream->request.id;
 }
 
 void stream_stop(struct stream *stream)

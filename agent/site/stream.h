@@ -16,16 +16,16 @@
 struct stream;
 struct stream_config {
     struct tt_loop *loop;                            /* borrowed, as are all fields */
-    struct tt_api_client *home;                      /* the connection that the request arrived on */
+    struct tt_api_client *hub;                      /* the connection that the request arrived on */
     const char *path;                                /* path of the link subresource on the hub */
-    struct tt_api_client *here;                      /* for watches and logs */
-    const struct link_side *here_side;               /* endpoints for sessions */
-    struct tt_tls_context *here_tls;                 /* for sessions */
+    struct tt_api_client *local;                      /* for watches and logs */
+    const struct site_side *local_side;               /* endpoints for sessions */
+    struct tt_tls_context *local_tls;                 /* for sessions */
     void (*ended)(void *ctx, struct stream *stream); /* called last; never from within start */
     void *ctx;
 };
 /* Starts a stream, taking ownership of `request`. The hub client must not be closing. */
-struct stream *stream_start(const struct stream_config *config, struct question *question);
+struct stream *stream_start(const struct stream_config *config, struct site_request *request);
 uint64_t stream_id(const struct stream *stream); /* the request's ID */
 void stream_stop(struct stream *stream);         /* asynchronous and idempotent */
 

@@ -18,7 +18,7 @@
 enum { PATH_SIZE = 1024, LINK_SIZE = 64, DIR_MODE = 0755 };
 #define DATA_LINK "..data"
 
-bool project_path_valid(const char *path)
+bool atomic_writer_path_valid(const char *path)
 {
     struct tt_str rest = tt_str_c(path);
     struct tt_str part;
@@ -33,7 +33,7 @@ bool project_path_valid(const char *path)
     return true;
 }
 
-static void content_name(const struct project_file *files, size_t count, char out[LINK_SIZE])
+static void content_name(const struct atomic_writer_file *files, size_t count, char out[LINK_SIZE])
 {
     uint64_t hash = TT_FNV_OFFSET_BASIS;
     for (size_t i = 0; i < count; i++) {
@@ -53,15 +53,15 @@ static int path_of(char out[PATH_SIZE], struct tt_err *err, const char *director
     return size < PATH_SIZE ? TT_OK : TT_FAIL(err, TT_EBADREQUEST, "the path %s is too long", name);
 }
 
-int project_write(const char *path, const struct project_file *file, struct tt_err *err)
+int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file, struct tt_err *err)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, file->mode);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", path);
     }
     size_t done = 0;
-    bool is_given = file->group == 0 || fchown(fd, (uid_t)-1, file->group) == 0;
-    int failed = is_given && fchmod(fd, file->mode) == 0 ? 0 : errno;
+    bool has_group = file->group == 0 || fchown(fd, (uid_t)-1, file->group) == 0;
+    int failed = has_group && fchmod(fd, file->mode) == 0 ? 0 : errno;
     while (failed == 0 && done < file->bytes.len) {
         ssize_t n = write(fd, file->bytes.ptr + done, file->bytes.len - done);
         if (n < 0) {
@@ -74,7 +74,7 @@ int project_write(const char *path, const struct project_file *file, struct tt_e
     return failed == 0 ? TT_OK : TT_FAIL_ERRNO(err, failed, "%s", path);
 }
 
-static int make_parents(const char *base, const char *path, struct tt_err *err)
+static int create_parents(const char *base, const char *path, struct tt_err *err)
 {
     const char *slash = strrchr(path, '/');
     char full[PATH_SIZE];
@@ -85,21 +85,21 @@ static int make_parents(const char *base, const char *path, struct tt_err *err)
     if (size >= (int)sizeof full) {
         return TT_FAIL(err, TT_EBADREQUEST, "the path %s is too long", path);
     }
-    return tt_dir_make(full, DIR_MODE, err);
+    return tt_dir_create(full, DIR_MODE, err);
 }
 
-static int write_all(const char *directory, const struct project_file *files, size_t count,
+static int write_all(const char *directory, const struct atomic_writer_file *files, size_t count,
                      struct tt_err *err)
 {
-    int r = tt_dir_make(directory, DIR_MODE, err);
+    int r = tt_dir_create(directory, DIR_MODE, err);
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         char path[PATH_SIZE];
         r = path_of(path, err, directory, files[i].path);
         if (r == TT_OK) {
-            r = make_parents(directory, files[i].path, err);
+            r = create_parents(directory, files[i].path, err);
         }
         if (r == TT_OK) {
-            r = project_write(path, &files[i], err);
+            r = atomic_writer_write_file(path, &files[i], err);
         }
     }
     return r;
@@ -109,27 +109,27 @@ static int write_all(const char *directory, const struct project_file *files, si
 static int link_to(const char *directory, const char *name, const char *target, struct tt_err *err)
 {
     char path[PATH_SIZE];
-    char fresh[PATH_SIZE];
-    char now[LINK_SIZE * 4];
+    char temp_path[PATH_SIZE];
+    char current[LINK_SIZE * 4];
     int r = path_of(path, err, directory, name);
     if (r == TT_OK) {
-        r = path_of(fresh, err, directory, "..new");
+        r = path_of(temp_path, err, directory, "..new");
     }
     if (r != TT_OK) {
         return r;
     }
-    ssize_t size = readlink(path, now, sizeof now);
-    if (size > 0 && tt_str_eq_c(tt_str(now, (size_t)size), target)) {
+    ssize_t size = readlink(path, current, sizeof current);
+    if (size > 0 && tt_str_eq_c(tt_str(current, (size_t)size), target)) {
         return TT_OK;
     }
-    (void)unlink(fresh); /* left by a killed agent */
-    if (symlink(target, fresh) != 0 || rename(fresh, path) != 0) {
+    (void)unlink(temp_path); /* left by a killed agent */
+    if (symlink(target, temp_path) != 0 || rename(temp_path, path) != 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", path);
     }
     return TT_OK;
 }
 
-bool project_is_there(const char *directory)
+bool atomic_writer_has_content(const char *directory)
 {
     char link[PATH_SIZE];
     char target[LINK_SIZE];
@@ -138,7 +138,7 @@ bool project_is_there(const char *directory)
 }
 
 /* Creates a top-level symlink for the first component of each path. */
-static int link_top(const char *directory, const struct project_file *files, size_t count,
+static int link_top(const char *directory, const struct atomic_writer_file *files, size_t count,
                     struct tt_err *err)
 {
     int r = TT_OK;
@@ -156,7 +156,7 @@ static int link_top(const char *directory, const struct project_file *files, siz
     return r;
 }
 
-static bool is_wanted(const char *entry, const char *data, const struct project_file *files,
+static bool is_current(const char *entry, const char *data, const struct atomic_writer_file *files,
                       size_t count)
 {
     if (strcmp(entry, ".") == 0 || strcmp(entry, "..") == 0 || strcmp(entry, DATA_LINK) == 0 ||
@@ -173,7 +173,7 @@ static bool is_wanted(const char *entry, const char *data, const struct project_
 }
 
 /* Removes entries of earlier content. On failure, they remain until the next change. */
-static void drop_rest(const char *directory, const char *data, const struct project_file *files,
+static void remove_stale(const char *directory, const char *data, const struct atomic_writer_file *files,
                       size_t count)
 {
     DIR *dir = opendir(directory);
@@ -182,7 +182,7 @@ static void drop_rest(const char *directory, const char *data, const struct proj
     }
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
         char path[PATH_SIZE];
-        if (!is_wanted(entry->d_name, data, files, count) &&
+        if (!is_current(entry->d_name, data, files, count) &&
             path_of(path, NULL, directory, entry->d_name) == TT_OK) {
             TT_IGNORE(entry->d_type == DT_DIR ? tt_dir_remove_tree(path, NULL) : unlink(path));
         }
@@ -190,20 +190,20 @@ static void drop_rest(const char *directory, const char *data, const struct proj
     (void)closedir(dir);
 }
 
-int project_commit(const char *directory, const struct project_file *files, size_t count,
+int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files, size_t count,
                    struct tt_err *err)
 {
     char name[LINK_SIZE];
     char data[PATH_SIZE];
     char link[PATH_SIZE];
-    char now[LINK_SIZE];
+    char current[LINK_SIZE];
     for (size_t i = 0; i < count; i++) {
-        if (!project_path_valid(files[i].path)) {
+        if (!atomic_writer_path_valid(files[i].path)) {
             return TT_FAIL(err, TT_EBADREQUEST, "the path \"%s\" escapes its volume", files[i].path);
         }
     }
     content_name(files, count, name);
-    int r = tt_dir_make(directory, DIR_MODE, err);
+    int r = tt_dir_create(directory, DIR_MODE, err);
     if (r == TT_OK) {
         r = path_of(data, err, directory, name);
     }
@@ -213,8 +213,8 @@ int project_commit(const char *directory, const struct project_file *files, size
     if (r != TT_OK) {
         return r;
     }
-    ssize_t size = readlink(link, now, sizeof now);
-    if (size > 0 && tt_str_eq_c(tt_str(now, (size_t)size), name)) {
+    ssize_t size = readlink(link, current, sizeof current);
+    if (size > 0 && tt_str_eq_c(tt_str(current, (size_t)size), name)) {
         return link_top(directory, files, count, err);
     }
     r = write_all(data, files, count, err);
@@ -225,7 +225,7 @@ int project_commit(const char *directory, const struct project_file *files, size
         r = link_top(directory, files, count, err);
     }
     if (r == TT_OK) {
-        drop_rest(directory, name, files, count);
+        remove_stale(directory, name, files, count);
     }
     return r;
 }

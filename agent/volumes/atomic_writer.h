@@ -9,23 +9,23 @@
 #include "base/err.h"
 #include "base/str.h"
 
-enum { PROJECT_FILES_MAX = 1024 };
-struct project_file {
+enum { ATOMIC_WRITER_FILES_MAX = 1024 };
+struct atomic_writer_file {
     const char *path;    /* relative to the volume, e.g. "a/b" */
     struct tt_str bytes; /* content; borrowed */
     unsigned mode;       /* permission bits; the umask is ignored */
     unsigned group;      /* owning group; 0 = unchanged */
 };
 /* Atomically replaces the content of `directory` with `files`, unless it is already the same. */
-int project_commit(const char *directory, const struct project_file *files, size_t count,
+int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files, size_t count,
                    struct tt_err *err) TT_MUST_USE;
 /* Writes one file in place at `path`, without fsync, so it may not survive a node crash. */
-int project_write(const char *path, const struct project_file *file,
+int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file,
                   struct tt_err *err) TT_MUST_USE;
 /* Reports whether content has been committed to `directory`. */
-bool project_is_there(const char *directory);
+bool atomic_writer_has_content(const char *directory);
 /* Reports whether `path` is relative and has no component that is empty, "." or starts with
  * "..". */
-bool project_path_valid(const char *path);
+bool atomic_writer_path_valid(const char *path);
 
 #endif

@@ -14,20 +14,20 @@
 
 enum { VOLUMES_MAX = 200000, ARENA_CHUNK = 8 << 10, ARENA_MAX = 32 << 20, RETRY_MS = 10000 };
 
-enum end { KEPT, REMOVING, TELLING, TOLD };
+enum reclaim_state { KEPT, REMOVING, TELLING, TOLD };
 struct volume {
     char *claim;      /* owned; bound claim's namespace/name, or "" */
     char *node;       /* owned; node affinity; "" = any node */
     char *directory;  /* owned; absolute; "" = not mountable here */
     char *type;       /* owned; hostPath type */
     int64_t size;     /* bytes */
-    bool is_made;     /* the agent creates the directory */
+    bool is_provisioned;     /* the agent creates the directory */
     bool is_new;      /* its creation has not been recorded yet */
-    bool is_over;     /* the directory must be removed */
-    bool is_told;     /* the removal is recorded in its status */
-    enum end end;     /* progress of the removal */
+    bool is_reclaimable;     /* the directory must be removed */
+    bool is_reported;     /* the removal is recorded in its status */
+    enum reclaim_state state;     /* progress of the removal */
     uint64_t due_ms;  /* monotonic; earliest removal attempt */
-    uint64_t tell_ms; /* monotonic; earliest creation report */
+    uint64_t report_ms; /* monotonic; earliest creation report */
 };
 struct claims {
     struct claims_config config;
@@ -95,7 +95,7 @@ static char *directory_of(const struct claims *claims, const struct volume *volu
                           yyjson_val *spec, struct tt_str name)
 {
     struct tt_str host = tt_json_get_str(spec, "hostPath.path");
-    return volume->is_made ? join(tt_str_c(claims->config.root), "/" TT_VOLUME_DIRECTORY, name)
+    return volume->is_provisioned ? join(tt_str_c(claims->config.root), "/" TT_VOLUME_DIRECTORY, name)
                            : tt_str_xdup(host.len > 0 ? host : tt_json_get_str(spec, "local.path"));
 }
 
@@ -109,16 +109,16 @@ static struct volume *read_volume(const struct claims *claims, struct tt_str nam
                                     tt_json_get_str(spec, "claimRef.name"))
                              : tt_str_xdup(TT_STR(""));
     volume->node = tt_str_xdup(tt_volume_node(spec));
-    volume->is_made = tt_volume_is_made(spec, name);
+    volume->is_provisioned = tt_volume_is_provisioned(spec, name);
     volume->is_new =
-        volume->is_made && !tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_MADE);
+        volume->is_provisioned && !tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_CREATED);
     volume->directory = directory_of(claims, volume, spec, name);
     volume->type = tt_str_xdup(yyjson_obj_get(spec, "local") != NULL
                                    ? TT_STR("Directory") /* detects an unmounted disk */
                                    : tt_json_get_str(spec, "hostPath.type"));
-    volume->is_over = volume->is_made && strcmp(volume->node, claims->config.node_name) == 0 &&
-                      tt_volume_is_over(root);
-    volume->is_told = tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_REMOVED);
+    volume->is_reclaimable = volume->is_provisioned && strcmp(volume->node, claims->config.node_name) == 0 &&
+                      tt_volume_is_reclaimable(root);
+    volume->is_reported = tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_REMOVED);
     if (!tt_quantity_parse(tt_json_get_str(spec, "capacity.storage"), &size) ||
         !tt_quantity_value(&size, &volume->size)) {
         volume->size = 0; /* valid, but e.g. beyond 64 bits */
@@ -126,12 +126,12 @@ static struct volume *read_volume(const struct claims *claims, struct tt_str nam
     return volume;
 }
 
-static bool is_here(const struct claims *claims, const struct volume *volume)
+static bool is_on_this_node(const struct claims *claims, const struct volume *volume)
 {
     return volume->node[0] == '\0' || strcmp(volume->node, claims->config.node_name) == 0;
 }
 
-void claims_volume_gone(struct claims *claims, struct tt_str name)
+void claims_volume_deleted(struct claims *claims, struct tt_str name)
 {
     struct volume *volume = tt_map_get(claims->by_name, name);
     if (volume != NULL) {
@@ -142,7 +142,7 @@ void claims_volume_gone(struct claims *claims, struct tt_str name)
     }
 }
 
-static void end_volume(struct claims *claims, struct tt_str name, struct volume *volume);
+static void reclaim_volume(struct claims *claims, struct tt_str name, struct volume *volume);
 
 void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_str json)
 {
@@ -157,15 +157,15 @@ void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_
         return; /* keep the previous state */
     }
     struct volume *volume = read_volume(claims, name, yyjson_doc_get_root(doc));
-    bool is_new = volume->claim[0] != '\0' && is_here(claims, volume) &&
+    bool is_new = volume->claim[0] != '\0' && is_on_this_node(claims, volume) &&
                   (old == NULL || strcmp(old->claim, volume->claim) != 0);
-    volume->end = old != NULL ? old->end : KEPT;
-    if (volume->is_over && (volume->end == KEPT || volume->end == TOLD)) {
-        volume->end = volume->is_told ? TOLD : KEPT; /* a restore may have lost the report */
+    volume->state = old != NULL ? old->state : KEPT;
+    if (volume->is_reclaimable && (volume->state == KEPT || volume->state == TOLD)) {
+        volume->state = volume->is_reported ? TOLD : KEPT; /* a restore may have lost the report */
     }
     volume->due_ms = old != NULL ? old->due_ms : 0;
-    volume->tell_ms = old != NULL ? old->tell_ms : 0;
-    claims_volume_gone(claims, name);
+    volume->report_ms = old != NULL ? old->report_ms : 0;
+    claims_volume_deleted(claims, name);
     if (tt_map_set(claims->by_name, name, volume, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "claims", "too many volumes", TT_F_STR("name", name), TT_F_ERR(&err));
         volume_free(volume);
@@ -175,7 +175,7 @@ void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_
         int r = tt_map_set(claims->by_claim, tt_str_c(volume->claim), volume, &err);
         TT_ASSERT(r == TT_OK); /* same capacity as by_name */
     }
-    end_volume(claims, name, volume);
+    reclaim_volume(claims, name, volume);
     if (is_new) {
         claims->config.changed(claims->config.ctx);
     }
@@ -194,7 +194,7 @@ static int find(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed
             "persistentvolumeclaim \"%.*s\" has no volume yet (a pod that sets nodeName does not trigger provisioning)",
             TT_STR_ARG(claim));
     }
-    if (!is_here(claims, volume)) {
+    if (!is_on_this_node(claims, volume)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "the volume of persistentvolumeclaim \"%.*s\" is on node %s",
                        TT_STR_ARG(claim), volume->node);
@@ -206,7 +206,7 @@ static int find(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed
     }
     *ret_claimed = (struct claimed){.directory = volume->directory,
                                     .type = volume->type,
-                                    .is_made = volume->is_made,
+                                    .is_provisioned = volume->is_provisioned,
                                     .is_new = volume->is_new,
                                     .size = volume->size};
     return TT_OK;
@@ -226,32 +226,32 @@ static void removal_free(struct removal *removal)
     tt_free(removal);
 }
 
-static void reach(struct removal *removal, enum end end)
+static void set_state(struct removal *removal, enum reclaim_state state)
 {
     struct claims *claims = removal->claims;
     struct volume *volume = tt_map_get(claims->by_name, tt_str_c(removal->name));
     if (volume != NULL) {
-        volume->end = end;
+        volume->state = state;
         volume->due_ms = tt_clock_ms(claims->config.clock) + RETRY_MS;
     }
 }
 
-static void told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void removal_reported(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct removal *removal = ctx;
-    (void)answer; /* unused */
-    bool is_known = err == NULL && status >= 200 && status < 300;
-    if (!is_known) {
+    (void)response; /* unused */
+    bool is_recorded = err == NULL && status >= 200 && status < 300;
+    if (!is_recorded) {
         TT_LOG(TT_LOG_WARN, "claims", "failed to report the removal of a volume; will retry",
                TT_F_C("name", removal->name), TT_F_I64("status", status));
     }
-    reach(removal, is_known ? TOLD : KEPT);
+    set_state(removal, is_recorded ? TOLD : KEPT);
     removal_free(removal);
 }
 
 /* Patches the volume's status.reason. `reason` must be a short literal, since it is not escaped. */
-static int say(struct claims *claims, struct tt_str name, const char *reason,
-               void (*done)(void *ctx, int status, struct tt_str answer, const struct tt_err *err),
+static int patch_reason(struct claims *claims, struct tt_str name, const char *reason,
+               void (*done)(void *ctx, int status, struct tt_str response, const struct tt_err *err),
                void *ctx)
 {
     static const struct tt_api_resource volumes = {"", "v1", "persistentvolumes"};
@@ -276,11 +276,11 @@ static int say(struct claims *claims, struct tt_str name, const char *reason,
     return r;
 }
 
-static void tell(struct removal *removal)
+static void report_removal(struct removal *removal)
 {
-    reach(removal, TELLING);
-    if (say(removal->claims, tt_str_c(removal->name), TT_VOLUME_REMOVED, told, removal) != TT_OK) {
-        reach(removal, KEPT);
+    set_state(removal, TELLING);
+    if (patch_reason(removal->claims, tt_str_c(removal->name), TT_VOLUME_REMOVED, removal_reported, removal) != TT_OK) {
+        set_state(removal, KEPT);
         removal_free(removal);
     }
 }
@@ -297,18 +297,18 @@ static void removed(struct files_job *job, const struct tt_err *err)
     if (err != NULL) {
         TT_LOG(TT_LOG_WARN, "claims", "failed to remove a volume's directory; will retry",
                TT_F_C("name", removal->name), TT_F_ERR(err));
-        reach(removal, KEPT);
+        set_state(removal, KEPT);
         removal_free(removal);
         return;
     }
     TT_LOG(TT_LOG_INFO, "claims", "removed a volume's directory",
            TT_F_C("name", removal->name));
-    tell(removal);
+    report_removal(removal);
 }
 
-static void end_volume(struct claims *claims, struct tt_str name, struct volume *volume)
+static void reclaim_volume(struct claims *claims, struct tt_str name, struct volume *volume)
 {
-    if (!volume->is_over || volume->end != KEPT ||
+    if (!volume->is_reclaimable || volume->state != KEPT ||
         tt_clock_ms(claims->config.clock) < volume->due_ms) {
         return;
     }
@@ -320,25 +320,25 @@ static void end_volume(struct claims *claims, struct tt_str name, struct volume 
     removal->job.done = removed;
     removal->job.ctx = removal;
     (void)snprintf(removal->job.pod, sizeof removal->job.pod, "%.63s", removal->name);
-    volume->end = REMOVING;
+    volume->state = REMOVING;
     files_run(&claims->files, &removal->job);
 }
 
-static void made_is_told(void *ctx, int status, struct tt_str answer, const struct tt_err *err)
+static void creation_reported(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     (void)ctx;    /* the watch confirms it; otherwise it is resent */
     (void)status;
-    (void)answer;
+    (void)response;
     (void)err;
 }
 
-static void tell_if_made(struct claims *claims, struct tt_str name, struct volume *volume)
+static void report_creation(struct claims *claims, struct tt_str name, struct volume *volume)
 {
     uint64_t now_ms = tt_clock_ms(claims->config.clock);
-    if (volume->is_new && volume->claim[0] != '\0' && is_here(claims, volume) &&
-        now_ms >= volume->tell_ms && tt_path_exists(volume->directory)) {
-        volume->tell_ms = now_ms + RETRY_MS;
-        (void)say(claims, name, TT_VOLUME_MADE, made_is_told, claims); /* retried later */
+    if (volume->is_new && volume->claim[0] != '\0' && is_on_this_node(claims, volume) &&
+        now_ms >= volume->report_ms && tt_path_exists(volume->directory)) {
+        volume->report_ms = now_ms + RETRY_MS;
+        (void)patch_reason(claims, name, TT_VOLUME_CREATED, creation_reported, claims); /* retried later */
     }
 }
 
@@ -348,7 +348,7 @@ void claims_tick(struct claims *claims)
     struct tt_str name;
     void *value;
     while (tt_map_next(claims->by_name, &cursor, &name, &value)) {
-        tell_if_made(claims, name, value);
-        end_volume(claims, name, value);
+        report_creation(claims, name, value);
+        reclaim_volume(claims, name, value);
     }
 }

@@ -3,7 +3,7 @@
  * the first pod needs it.
  *
  * The module receives all PersistentVolumes. It removes a directory only if the claim is deleted,
- * the reclaim policy is Delete and the volume is marked for deletion (tt_volume_is_over). It then
+ * the reclaim policy is Delete and the volume is marked for deletion (tt_volume_is_reclaimable). It then
  * reports the removal, after which the object is deleted. An unknown volume is never removed.
  *
  * The creation of a directory is reported too, so that an unmounted disk or a restored backup
@@ -23,7 +23,7 @@
 struct claimed {
     const char *directory; /* absolute */
     const char *type;      /* hostPath type; "" = any */
-    bool is_made;          /* the agent creates the directory */
+    bool is_provisioned;          /* the agent creates the directory */
     bool is_new;           /* its creation has not been recorded yet */
     int64_t size;          /* free bytes required at creation */
 };
@@ -51,7 +51,7 @@ struct claims_config {
 struct claims *claims_new(const struct claims_config *config);
 struct claim_source claims_source(struct claims *claims);
 void claims_volume_changed(struct claims *claims, struct tt_str name, struct tt_str json);
-void claims_volume_gone(struct claims *claims, struct tt_str name);
+void claims_volume_deleted(struct claims *claims, struct tt_str name);
 /* Reports newly created directories and retries failed operations. Call about once a second. */
 void claims_tick(struct claims *claims);
 /* Stops reporting to the servers. Call before closing the client. Accepts NULL. */

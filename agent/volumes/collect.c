@@ -10,7 +10,7 @@ enum { FILE_MODE = 0644, GROUP_READS = 0040 };
 struct collector {
     const struct env_context *context; /* borrowed */
     struct tt_arena *arena;            /* the caller's; holds paths and contents */
-    struct project_file *files;        /* capacity: ATOMIC_WRITER_FILES_MAX */
+    struct atomic_writer_file *files;        /* capacity: ATOMIC_WRITER_FILES_MAX */
     size_t count;
     unsigned mode;                     /* default file mode */
     unsigned group;                    /* the pod's fsGroup; 0 = none */
@@ -20,12 +20,12 @@ static int add_file(struct collector *collector, struct tt_str path, struct tt_s
                     unsigned mode, struct tt_err *err)
 {
     const char *copy = tt_arena_strndup(collector->arena, path.ptr, path.len);
-    if (copy == NULL || collector->count == PROJECT_FILES_MAX) {
+    if (copy == NULL || collector->count == ATOMIC_WRITER_FILES_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the volume has too many files");
     }
     mode |= collector->group > 0 ? GROUP_READS : 0;
     collector->files[collector->count++] =
-        (struct project_file){copy, bytes, mode, collector->group};
+        (struct atomic_writer_file){copy, bytes, mode, collector->group};
     return TT_OK;
 }
 
@@ -196,12 +196,12 @@ static int add_downward(struct collector *collector, yyjson_val *items, struct t
 static int add_token(struct collector *collector, yyjson_val *part, struct tt_err *err)
 {
     const struct token_source *tokens = &collector->context->tokens;
-    const struct token_wish wish = {.pod = collector->context->pod,
+    const struct token_spec spec = {.pod = collector->context->pod,
                                     .audience = tt_json_get_str(part, "audience"),
-                                    .life_s = tt_json_get_i64(part, "expirationSeconds", 3600)};
+                                    .expiration_s = tt_json_get_i64(part, "expirationSeconds", 3600)};
     struct tt_str token;
     struct tt_str copy;
-    int r = tokens->get != NULL ? tokens->get(tokens->ctx, &wish, &token, err)
+    int r = tokens->get != NULL ? tokens->get(tokens->ctx, &spec, &token, err)
                                 : TT_FAIL(err, TT_EBADREQUEST, "tokens are not supported here");
     if (r == TT_OK) {
         r = bytes_of(collector, token, false, &copy, err);
@@ -238,7 +238,7 @@ static int add_sources(struct collector *collector, yyjson_val *sources, struct 
     return TT_OK;
 }
 
-yyjson_val *collect_part(yyjson_val *volume)
+yyjson_val *collect_source(yyjson_val *volume)
 {
     static const char *const names[] = {"configMap", "secret", "projected", "downwardAPI"};
     yyjson_val *part = NULL;
@@ -269,12 +269,12 @@ bool collect_is_secret(yyjson_val *volume)
 int collect_files(const struct env_context *context, yyjson_val *volume, struct tt_arena *arena,
                   struct collected *ret_files, struct tt_err *err)
 {
-    yyjson_val *part = collect_part(volume);
+    yyjson_val *part = collect_source(volume);
     struct collector collector = {.context = context,
                                   .arena = arena,
                                   .mode = mode_of(part, "defaultMode", FILE_MODE),
                                   .group = pod_fs_group(context->pod)};
-    collector.files = tt_arena_alloc(arena, PROJECT_FILES_MAX * sizeof *collector.files);
+    collector.files = tt_arena_alloc(arena, ATOMIC_WRITER_FILES_MAX * sizeof *collector.files);
     int r;
     if (collector.files == NULL) {
         r = TT_FAIL(err, TT_ETOOLARGE, "the volume is too large");

@@ -11,12 +11,12 @@
 #include "agent/volumes/atomic_writer.h"
 
 struct collected {
-    struct project_file *files; /* in the caller's arena; paths not yet validated */
+    struct atomic_writer_file *files; /* in the caller's arena; paths not yet validated */
     size_t count;               /* at most ATOMIC_WRITER_FILES_MAX */
 };
 /* Returns the volume's configMap, secret, projected or downwardAPI source, or NULL for other
  * types. */
-yyjson_val *collect_part(yyjson_val *volume);
+yyjson_val *collect_source(yyjson_val *volume);
 /* Reports whether the volume contains a Secret or a service account token. */
 bool collect_is_secret(yyjson_val *volume);
 /* Collects the volume's files. On failure, *ret_files holds those collected so far. */

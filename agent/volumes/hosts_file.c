@@ -4,15 +4,15 @@
 
 enum { NODE_FILE_MAX = 64 << 10, TEXT_MAX = 2 << 20 };
 /* Tools recognize a managed hosts file by this line. */
-#define OWN_HEAD "# Kubernetes-managed hosts file.\n"
+#define MANAGED_HEADER "# Kubernetes-managed hosts file.\n"
 
 /* Adds the localhost entries and maps the pod IP to its FQDN, if it has one, and its hostname. */
-static void add_own(const struct env_context *context, struct tt_buf *out)
+static void add_pod_entries(const struct env_context *context, struct tt_buf *out)
 {
     const struct pod *pod = context->pod;
     struct tt_str name = pod_hostname(pod);
     struct tt_str subdomain = tt_json_get_str(pod->spec, "subdomain");
-    tt_buf_c(out, OWN_HEAD "127.0.0.1\tlocalhost\n"
+    tt_buf_c(out, MANAGED_HEADER "127.0.0.1\tlocalhost\n"
                            "::1\tlocalhost ip6-localhost ip6-loopback\n"
                            "fe00::\tip6-localnet\nfe00::\tip6-mcastprefix\n"
                            "fe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n");
@@ -54,7 +54,7 @@ int hosts_file_text(const struct env_context *context, const char *node_file,
     struct tt_buf node;
     tt_buf_init(&out, TEXT_MAX);
     if (!context->pod->host_network) {
-        add_own(context, &out);
+        add_pod_entries(context, &out);
     } else if (tt_file_read(node_file, NODE_FILE_MAX, &node, NULL) == TT_OK) {
         tt_buf_str(&out, tt_buf_view(&node));
         tt_buf_c(&out, "\n");

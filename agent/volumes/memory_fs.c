@@ -23,7 +23,7 @@ static int mount_with(const char *directory, const struct memory_fs_options *opt
 {
     char text[TEXT_SIZE];
     char size[32] = "";
-    unsigned long flags = MS_NODEV | MS_NOSUID | (options->no_programs ? MS_NOEXEC : 0UL);
+    unsigned long flags = MS_NODEV | MS_NOSUID | (options->no_exec ? MS_NOEXEC : 0UL);
     if (options->size_max > 0) {
         (void)snprintf(size, sizeof size, ",size=%" PRIu64, options->size_max);
     }
@@ -39,7 +39,7 @@ int memory_fs_mount(const char *directory, const struct memory_fs_options *optio
     }
     int r = tt_dir_remove_tree(directory, err);
     if (r == TT_OK) {
-        r = tt_dir_make(directory, options->mode, err);
+        r = tt_dir_create(directory, options->mode, err);
     }
     if (r != TT_OK) {
         return r;

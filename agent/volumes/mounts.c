@@ -18,7 +18,7 @@
 #include "base/file.h"
 
 enum {
-    LOOK_WORK = 4, /* cost of checking one volume for a mount */
+    LOOKUP_WORK = 4, /* cost of checking one volume for a mount */
     PRIVATE_MODE = 0700,
     MESSAGE_MODE = 0666, /* writable by any container user */
     HOSTS_MODE = 0644,
@@ -99,7 +99,7 @@ static int sub_path_of(const struct planner *planner, yyjson_val *item, const ch
         return too_many(err);
     }
     *ret_path = path;
-    return path[0] == '\0' || project_path_valid(path)
+    return path[0] == '\0' || atomic_writer_path_valid(path)
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST, "subPath \"%.128s\" is not a path within its volume",
                          path);
@@ -118,7 +118,7 @@ static int add_part(const struct planner *planner, yyjson_val *volume, const cha
     parts->parts[parts->count++] = (struct mount_part){.target = target,
                                                        .volume = mount->host_path,
                                                        .sub_path = sub_path,
-                                                       .is_made = collect_part(volume) == NULL};
+                                                       .may_create = collect_source(volume) == NULL};
     mount->host_path = target;
     return TT_OK;
 }
@@ -126,13 +126,13 @@ static int add_part(const struct planner *planner, yyjson_val *volume, const cha
 static int propagation_of(const struct planner *planner, yyjson_val *item, int *ret_propagation,
                           struct tt_err *err)
 {
-    struct tt_str said = tt_json_get_str(item, "mountPropagation");
-    const struct pod_container *own = &planner->context->pod->containers[planner->config->index];
-    *ret_propagation = tt_str_eq_c(said, "Bidirectional")     ? PROPAGATION_BOTH
-                       : tt_str_eq_c(said, "HostToContainer") ? PROPAGATION_FROM_HOST
+    struct tt_str mode = tt_json_get_str(item, "mountPropagation");
+    const struct pod_container *container = &planner->context->pod->containers[planner->config->index];
+    *ret_propagation = tt_str_eq_c(mode, "Bidirectional")     ? PROPAGATION_BOTH
+                       : tt_str_eq_c(mode, "HostToContainer") ? PROPAGATION_FROM_HOST
                                                               : PROPAGATION_PRIVATE;
     if (*ret_propagation == PROPAGATION_BOTH &&
-        !yyjson_is_true(tt_json_get(own->spec, "securityContext.privileged"))) {
+        !yyjson_is_true(tt_json_get(container->spec, "securityContext.privileged"))) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "mountPropagation: Bidirectional requires a privileged container");
     }
@@ -167,7 +167,7 @@ static int plan_mount(const struct planner *planner, yyjson_val *item, struct rt
         return TT_WRAP(err, r, "volume \"%.*s\"", TT_STR_ARG(name));
     }
     ret_mount->container_path = tt_arena_strndup(planner->arena, target.ptr, target.len);
-    ret_mount->read_only = collect_part(volume) != NULL ||
+    ret_mount->read_only = collect_source(volume) != NULL ||
                            yyjson_is_true(yyjson_obj_get(item, "readOnly")) ||
                            yyjson_is_true(tt_json_get(volume, "persistentVolumeClaim.readOnly"));
     return ret_mount->container_path != NULL ? TT_OK : too_many(err);
@@ -223,35 +223,35 @@ static int plan_message(const struct planner *planner, struct rt_mount *mounts, 
                         struct tt_err *err)
 {
     struct rt_container_config *config = planner->config;
-    const struct pod_container *own = &config->pod->containers[config->index];
-    struct tt_str where = tt_json_get_str(own->spec, "terminationMessagePath");
+    const struct pod_container *container = &config->pod->containers[config->index];
+    struct tt_str where = tt_json_get_str(container->spec, "terminationMessagePath");
     char path[VOLUMES_PATH_SIZE];
     where = where.len > 0 ? where : TT_STR("/dev/termination-log");
     if (is_taken(mounts, *count, where)) {
         return TT_OK;
     }
     int r =
-        mounts_message_path(planner->root, config->pod->uid, own->name, config->attempt, path, err);
+        mounts_message_path(planner->root, config->pod->uid, container->name, config->attempt, path, err);
     if (r != TT_OK) {
         return r;
     }
     const char *target = tt_arena_strndup(planner->arena, path, strlen(path));
-    const char *seen = tt_arena_strndup(planner->arena, where.ptr, where.len);
-    if (target == NULL || seen == NULL) {
+    const char *container_path = tt_arena_strndup(planner->arena, where.ptr, where.len);
+    if (target == NULL || container_path == NULL) {
         return too_many(err);
     }
     config->message_path = target;
     planner->parts->parts[planner->parts->count++] = (struct mount_part){.target = target};
-    mounts[(*count)++] = (struct rt_mount){.host_path = target, .container_path = seen};
+    mounts[(*count)++] = (struct rt_mount){.host_path = target, .container_path = container_path};
     return TT_OK;
 }
 
 static int plan_all(const struct planner *planner, yyjson_val *list, struct tt_err *err)
 {
-    size_t room = yyjson_arr_size(list) + 2;
-    struct rt_mount *mounts = tt_arena_alloc(planner->arena, room * sizeof *mounts);
+    size_t capacity = yyjson_arr_size(list) + 2;
+    struct rt_mount *mounts = tt_arena_alloc(planner->arena, capacity * sizeof *mounts);
     struct mount_parts *parts = planner->parts;
-    parts->parts = tt_arena_alloc(planner->arena, room * sizeof *parts->parts);
+    parts->parts = tt_arena_alloc(planner->arena, capacity * sizeof *parts->parts);
     if (mounts == NULL || parts->parts == NULL) {
         return too_many(err);
     }
@@ -277,7 +277,7 @@ static int plan_all(const struct planner *planner, yyjson_val *list, struct tt_e
 }
 
 /* Defines the container's variables for subPathExpr. */
-static int know_variables(struct expander *variables, const struct rt_container_config *config,
+static int define_variables(struct expander *variables, const struct rt_container_config *config,
                           struct tt_err *err)
 {
     int r = TT_OK;
@@ -297,7 +297,7 @@ int mounts_plan(const char *root, const struct env_context *context, struct tt_a
     char pod[VOLUMES_PATH_SIZE];
     *ret_parts = (struct mount_parts){.count = 0};
     budget_init(&budget);
-    int r = budget_spend(&budget, yyjson_arr_size(list) * volumes * LOOK_WORK, err);
+    int r = budget_spend(&budget, yyjson_arr_size(list) * volumes * LOOKUP_WORK, err);
     if (r == TT_OK) {
         r = volumes_pod_path(root, context->pod->uid, pod, err);
     }
@@ -311,7 +311,7 @@ int mounts_plan(const char *root, const struct env_context *context, struct tt_a
     struct expander variables;
     expander_init(&variables, arena);
     const struct planner planner = {root, context, arena, config, ret_parts, &variables};
-    r = know_variables(&variables, config, err);
+    r = define_variables(&variables, config, err);
     if (r == TT_OK) {
         r = plan_all(&planner, list, err);
     }
@@ -322,7 +322,7 @@ int mounts_plan(const char *root, const struct env_context *context, struct tt_a
 /* ---- applying ---- */
 
 /* Opens `path` beneath `directory`; neither symlinks nor ".." can escape it. */
-static int open_below(int directory, const char *path)
+static int open_beneath(int directory, const char *path)
 {
     const struct open_how how = {.flags = O_PATH | O_CLOEXEC,
                                  .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS};
@@ -331,7 +331,7 @@ static int open_below(int directory, const char *path)
 
 /* Creates a directory with exactly `mode`, unless it exists. Returns 0 or errno. The mode is set
  * through O_NOFOLLOW, because a container may replace the directory with a symlink. */
-static int make_at(int parent, const char *name, mode_t mode)
+static int create_at(int parent, const char *name, mode_t mode)
 {
     if (mkdirat(parent, name, PRIVATE_MODE) != 0) {
         return errno == EEXIST ? 0 : errno;
@@ -345,7 +345,7 @@ static int make_at(int parent, const char *name, mode_t mode)
 }
 
 /* Creates the missing directories of `path`, one at a time. Returns 0 or errno. */
-static int make_below(int directory, const char *path, mode_t mode)
+static int create_beneath(int directory, const char *path, mode_t mode)
 {
     char part[PATH_MAX];
     int failed = 0;
@@ -353,12 +353,12 @@ static int make_below(int directory, const char *path, mode_t mode)
     while (failed == 0 && path[done] != '\0') {
         size_t size = strcspn(path + done, "/");
         (void)snprintf(part, sizeof part, "%.*s", (int)(done > 0 ? done - 1 : 0), path);
-        int parent = done > 0 ? open_below(directory, part) : dup(directory);
+        int parent = done > 0 ? open_beneath(directory, part) : dup(directory);
         (void)snprintf(part, sizeof part, "%.*s", (int)size, path + done);
         if (parent < 0) {
             return errno;
         }
-        failed = make_at(parent, part, mode);
+        failed = create_at(parent, part, mode);
         (void)close(parent); /* nothing was written */
         done += size + (path[done + size] == '/' ? 1 : 0);
     }
@@ -366,7 +366,7 @@ static int make_below(int directory, const char *path, mode_t mode)
 }
 
 /* Unmounts and removes `target`. Never recurses, since mounted content belongs to a volume. */
-static int remove_place(const char *target, struct tt_err *err)
+static int remove_target(const char *target, struct tt_err *err)
 {
     int r = unmount_all_at(target, err); /* a killed agent may have mounted twice */
     if (r == TT_OK && unlink(target) != 0 && errno != ENOENT && rmdir(target) != 0) {
@@ -375,7 +375,7 @@ static int remove_place(const char *target, struct tt_err *err)
     return r;
 }
 
-static int make_file(const char *path, struct tt_err *err)
+static int create_file(const char *path, struct tt_err *err)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, MESSAGE_MODE);
     if (fd < 0) {
@@ -394,9 +394,9 @@ static int bind_fd(int fd, const char *target, struct tt_err *err)
     if (fstat(fd, &st) != 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", target);
     }
-    int r = remove_place(target, err);
+    int r = remove_target(target, err);
     if (r == TT_OK) {
-        r = S_ISDIR(st.st_mode) ? tt_dir_make(target, PRIVATE_MODE, err) : make_file(target, err);
+        r = S_ISDIR(st.st_mode) ? tt_dir_create(target, PRIVATE_MODE, err) : create_file(target, err);
     }
     if (r == TT_OK && mount(source, target, NULL, MS_BIND | MS_REC, NULL) != 0) {
         r = TT_FAIL_ERRNO(err, errno, "bind %s", target);
@@ -408,19 +408,19 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
 {
     struct stat st;
     if (part->volume == NULL) {
-        const struct project_file file = {.bytes = part->text, .mode = HOSTS_MODE};
-        return part->text.len > 0 ? project_write(part->target, &file, err)
-                                  : make_file(part->target, err);
+        const struct atomic_writer_file file = {.bytes = part->text, .mode = HOSTS_MODE};
+        return part->text.len > 0 ? atomic_writer_write_file(part->target, &file, err)
+                                  : create_file(part->target, err);
     }
     int directory = open(part->volume, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0 || fstat(directory, &st) != 0) {
         return TT_FAIL_ERRNO(err, errno, "subPath of %s", part->volume);
     }
-    int fd = open_below(directory, part->sub_path);
+    int fd = open_beneath(directory, part->sub_path);
     int failed = fd < 0 ? errno : 0;
-    if (failed == ENOENT && part->is_made) {
-        failed = make_below(directory, part->sub_path, st.st_mode & 07777);
-        fd = failed == 0 ? open_below(directory, part->sub_path) : -1;
+    if (failed == ENOENT && part->may_create) {
+        failed = create_beneath(directory, part->sub_path, st.st_mode & 07777);
+        fd = failed == 0 ? open_beneath(directory, part->sub_path) : -1;
         failed = failed == 0 && fd < 0 ? errno : failed;
     }
     int r = fd >= 0           ? bind_fd(fd, part->target, err)
@@ -438,7 +438,7 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
 
 int mounts_apply(const struct mount_parts *parts, struct tt_err *err)
 {
-    int r = parts->count > 0 ? tt_dir_make(parts->directory, PRIVATE_MODE, err) : TT_OK;
+    int r = parts->count > 0 ? tt_dir_create(parts->directory, PRIVATE_MODE, err) : TT_OK;
     for (size_t i = 0; r == TT_OK && i < parts->count; i++) {
         r = apply_part(&parts->parts[i], err);
     }
@@ -459,7 +459,7 @@ int mounts_remove(const char *root, const char *uid, struct tt_err *err)
         char target[VOLUMES_PATH_SIZE + 8 + 256 + 1];
         (void)snprintf(target, sizeof target, "%s/%s", path, entry->d_name);
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
-            r = remove_place(target, err);
+            r = remove_target(target, err);
         }
     }
     (void)closedir(dir);

@@ -18,7 +18,7 @@ enum {
     LAYERS_MAX = 64,
     ROUNDS_MAX = 64,           /* unmounting may reveal hidden mounts */
     LIST_SIZE_MAX = 256 << 20, /* 100,000 mounts with the longest names */
-    PLACE_FIELD = 4,           /* zero-based field of a mountinfo line */
+    MOUNT_POINT_FIELD = 4,           /* zero-based field of a mountinfo line */
 };
 
 /* Unmounts `fd`. Returns 0 or errno, which is EINVAL if it is not a mount point. The tree is made
@@ -50,21 +50,21 @@ int unmount_all_at(const char *path, struct tt_err *err)
 }
 
 /* Extracts the mount point from a mountinfo line, decoding its three-digit octal escapes. */
-static void read_place(struct tt_str line, struct tt_buf *place)
+static void read_mount_point(struct tt_str line, struct tt_buf *mount_point)
 {
     struct tt_str field = TT_STR_NONE;
-    for (int i = 0; i <= PLACE_FIELD; i++) {
+    for (int i = 0; i <= MOUNT_POINT_FIELD; i++) {
         (void)tt_str_cut(&line, ' ', &field); /* all fields are always present */
     }
-    tt_buf_reset(place);
+    tt_buf_reset(mount_point);
     while (field.len > 0) {
         bool is_escaped = field.ptr[0] == '\\' && field.len >= 4;
         const char *c = field.ptr;
-        tt_buf_char(place, is_escaped ? (char)((c[1] - '0') * 64 + (c[2] - '0') * 8 + (c[3] - '0'))
+        tt_buf_char(mount_point, is_escaped ? (char)((c[1] - '0') * 64 + (c[2] - '0') * 8 + (c[3] - '0'))
                                       : c[0]);
         field = tt_str_skip(field, is_escaped ? 4 : 1);
     }
-    tt_buf_char(place, '\0');
+    tt_buf_char(mount_point, '\0');
 }
 
 static bool unmount_beneath(int directory, const char *path)
@@ -83,16 +83,16 @@ static bool unmount_beneath(int directory, const char *path)
 /* Makes one pass over mountinfo. An unreachable mount point may be hidden by another mount. */
 static int unmount_listed(int directory, struct tt_str top, size_t *ret_count, struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf place;
+    TT_AUTO_BUF struct tt_buf mount_point;
     TT_AUTO_BUF struct tt_buf list;
-    tt_buf_init(&place, (size_t)2 * PATH_MAX);
+    tt_buf_init(&mount_point, (size_t)2 * PATH_MAX);
     int r = tt_file_read("/proc/self/mountinfo", LIST_SIZE_MAX, &list, err);
     struct tt_str rest = tt_buf_view(&list);
     struct tt_str line;
     *ret_count = 0;
     while (r == TT_OK && tt_str_cut(&rest, '\n', &line)) {
-        read_place(line, &place);
-        struct tt_str path = tt_buf_view(&place);
+        read_mount_point(line, &mount_point);
+        struct tt_str path = tt_buf_view(&mount_point);
         if (tt_str_starts(path, top) && path.len > top.len && path.ptr[top.len] == '/' &&
             unmount_beneath(directory, path.ptr + top.len + 1)) {
             (*ret_count)++;

@@ -116,7 +116,7 @@ static int copy_text(struct tt_arena *arena, struct tt_str text, const char **re
 
 /* Marks the item's content as unavailable. Apply keeps the existing content, or fails if there is
  * none. */
-static int put_off(struct volumes *plan, struct item *item, const struct tt_err *cause,
+static int defer_item(struct volumes *plan, struct item *item, const struct tt_err *cause,
                    struct tt_err *err)
 {
     item->unknown = tt_arena_alloc(plan->arena, sizeof *item->unknown);
@@ -138,7 +138,7 @@ static int plan_claim(struct volumes *plan, const struct env_context *context, y
     int r = context->claims.find(context->claims.ctx, tt_str_c(context->pod->namespace),
                                  tt_json_get_str(source, "claimName"), &claimed, &cause);
     if (r == TT_EBUSY) {
-        return put_off(plan, item, &cause, err);
+        return defer_item(plan, item, &cause, err);
     }
     if (r != TT_OK) {
         if (err != NULL) {
@@ -161,7 +161,7 @@ static int plan_projected(struct volumes *plan, const struct env_context *contex
     tt_err_init(&cause);
     int r = collect_files(context, volume, plan->arena, &item->content, &cause);
     if (r == TT_EBUSY) {
-        return put_off(plan, item, &cause, err);
+        return defer_item(plan, item, &cause, err);
     }
     if (r != TT_OK && err != NULL) {
         *err = cause;
@@ -203,7 +203,7 @@ static int plan_volume(struct volumes *plan, const char *root, const struct env_
     if (r != TT_OK || source != NULL) {
         return r;
     }
-    if (collect_part(volume) != NULL) {
+    if (collect_source(volume) != NULL) {
         r = plan_projected(plan, context, volume, item, err);
     } else if ((source = yyjson_obj_get(volume, "emptyDir")) != NULL) {
         plan_empty(source, item);
@@ -268,10 +268,10 @@ int volumes_plan(const char *root, const struct env_context *context, struct vol
                  struct tt_err *err)
 {
     struct budget budget;
-    struct env_context counted = *context;
+    struct env_context budgeted = *context;
     budget_init(&budget);
-    counted.budget = context->budget != NULL ? context->budget : &budget;
-    int r = plan_all(root, &counted, ret_plan, err);
+    budgeted.budget = context->budget != NULL ? context->budget : &budget;
+    int r = plan_all(root, &budgeted, ret_plan, err);
     budget_fini(&budget);
     return r;
 }
@@ -295,7 +295,7 @@ void volumes_free(struct volumes *plan)
 /* ---- applying: on any thread ---- */
 
 /* Reports whether `mode` matches the hostPath `type`; "" matches anything. */
-static bool fits(struct tt_str type, mode_t mode)
+static bool matches_type(struct tt_str type, mode_t mode)
 {
     return type.len == 0 || (tt_str_eq_c(type, "Directory") && S_ISDIR(mode)) ||
            (tt_str_eq_c(type, "File") && S_ISREG(mode)) ||
@@ -305,12 +305,12 @@ static bool fits(struct tt_str type, mode_t mode)
            (tt_str_eq_c(type, "BlockDevice") && S_ISBLK(mode));
 }
 
-static int apply_host_path(const char *path, const char *wanted, struct tt_err *err)
+static int apply_host_path(const char *path, const char *expected, struct tt_err *err)
 {
-    struct tt_str type = tt_str_c(wanted);
+    struct tt_str type = tt_str_c(expected);
     struct stat st;
     if (tt_str_eq_c(type, "DirectoryOrCreate")) {
-        return tt_dir_make(path, 0755, err);
+        return tt_dir_create(path, 0755, err);
     }
     if (tt_str_eq_c(type, "FileOrCreate")) {
         int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
@@ -319,16 +319,16 @@ static int apply_host_path(const char *path, const char *wanted, struct tt_err *
         }
     }
     if (stat(path, &st) != 0) {
-        return type.len == 0 ? tt_dir_make(path, 0755, err)
+        return type.len == 0 ? tt_dir_create(path, 0755, err)
                              : TT_FAIL_ERRNO(err, errno, "hostPath %s", path);
     }
-    return fits(type, st.st_mode)
+    return matches_type(type, st.st_mode)
                ? TT_OK
-               : TT_FAIL(err, TT_EBADREQUEST, "hostPath %s is not a %s", path, wanted);
+               : TT_FAIL(err, TT_EBADREQUEST, "hostPath %s is not a %s", path, expected);
 }
 
 /* Applies fsGroup to the directory and, through setgid, to files that are created in it. */
-static int give_to_group(const char *directory, unsigned group, struct tt_err *err)
+static int apply_fs_group(const char *directory, unsigned group, struct tt_err *err)
 {
     struct stat st;
     if (group == 0) {
@@ -340,7 +340,7 @@ static int give_to_group(const char *directory, unsigned group, struct tt_err *e
     return ok ? TT_OK : TT_FAIL_ERRNO(err, errno, "%s", directory);
 }
 
-static int top_of(const char *path, char out[VOLUMES_PATH_SIZE], struct tt_err *err)
+static int parent_of(const char *path, char out[VOLUMES_PATH_SIZE], struct tt_err *err)
 {
     const char *end = strrchr(path, '/');
     return format(out, err, "%.*s", end != NULL ? (int)(end - path) : 0, path);
@@ -348,11 +348,11 @@ static int top_of(const char *path, char out[VOLUMES_PATH_SIZE], struct tt_err *
 
 /* Creates a provisioned volume's directory. Its size is checked only now, and not enforced
  * later. */
-static int make_claimed(const struct claimed *claimed, struct tt_err *err)
+static int provision(const struct claimed *claimed, struct tt_err *err)
 {
-    char top[VOLUMES_PATH_SIZE];
+    char parent[VOLUMES_PATH_SIZE];
     struct statvfs fs;
-    int r = top_of(claimed->directory, top, err);
+    int r = parent_of(claimed->directory, parent, err);
     if (r != TT_OK || tt_path_exists(claimed->directory)) {
         return r;
     }
@@ -361,12 +361,12 @@ static int make_claimed(const struct claimed *claimed, struct tt_err *err)
                        "its data is missing: %s no longer exists (check that its disk is mounted, or delete the claim to start with an empty volume)",
                        claimed->directory);
     }
-    r = tt_dir_make(top, PRIVATE_MODE, err);
+    r = tt_dir_create(parent, PRIVATE_MODE, err);
     if (r != TT_OK) {
         return r;
     }
-    if (statvfs(top, &fs) != 0) {
-        return TT_FAIL_ERRNO(err, errno, "%s", top);
+    if (statvfs(parent, &fs) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "%s", parent);
     }
     uint64_t free_mib = ((uint64_t)fs.f_bavail * fs.f_frsize) >> 20;
     uint64_t size_mib = (uint64_t)(claimed->size > 0 ? claimed->size : 0) >> 20;
@@ -375,7 +375,7 @@ static int make_claimed(const struct claimed *claimed, struct tt_err *err)
                        "the claim requests %llu MiB, but the node has only %llu MiB free",
                        (unsigned long long)size_mib, (unsigned long long)free_mib);
     }
-    r = tt_dir_make(claimed->directory, SHARED_MODE, err);
+    r = tt_dir_create(claimed->directory, SHARED_MODE, err);
     return r != TT_OK || chmod(claimed->directory, SHARED_MODE) == 0
                ? r
                : TT_FAIL_ERRNO(err, errno, "%s", claimed->directory);
@@ -383,14 +383,14 @@ static int make_claimed(const struct claimed *claimed, struct tt_err *err)
 
 static int link_to(const char *target, const char *link, struct tt_err *err)
 {
-    char top[VOLUMES_PATH_SIZE];
-    char there[PATH_MAX];
-    ssize_t size = readlink(link, there, sizeof there);
-    if (size > 0 && tt_str_eq_c(tt_str(there, (size_t)size), target)) {
+    char parent[VOLUMES_PATH_SIZE];
+    char current[PATH_MAX];
+    ssize_t size = readlink(link, current, sizeof current);
+    if (size > 0 && tt_str_eq_c(tt_str(current, (size_t)size), target)) {
         return TT_OK;
     }
-    int r = top_of(link, top, err);
-    r = r == TT_OK ? tt_dir_make(top, PROJECTED_MODE, err) : r;
+    int r = parent_of(link, parent, err);
+    r = r == TT_OK ? tt_dir_create(parent, PROJECTED_MODE, err) : r;
     if (r == TT_OK && ((size > 0 && unlink(link) != 0) || symlink(target, link) != 0)) {
         r = TT_FAIL_ERRNO(err, errno, "%s", link);
     }
@@ -409,10 +409,10 @@ static int apply_claim(const struct item *item, struct tt_err *err)
         }
         return item->unknown->code;
     }
-    int r = claimed->is_made ? make_claimed(claimed, err)
+    int r = claimed->is_provisioned ? provision(claimed, err)
                              : apply_host_path(claimed->directory, item->type, err);
-    if (r == TT_OK && claimed->is_made) {
-        r = give_to_group(claimed->directory, item->group, err);
+    if (r == TT_OK && claimed->is_provisioned) {
+        r = apply_fs_group(claimed->directory, item->group, err);
     }
     return r == TT_OK ? link_to(claimed->directory, item->directory, err) : r;
 }
@@ -420,7 +420,7 @@ static int apply_claim(const struct item *item, struct tt_err *err)
 static int apply_empty(const struct item *item, struct tt_err *err)
 {
     const struct memory_fs_options options = {.size_max = item->size_max, .mode = SHARED_MODE};
-    int r = tt_dir_make(item->directory, SHARED_MODE, err);
+    int r = tt_dir_create(item->directory, SHARED_MODE, err);
     if (r == TT_OK && item->in_memory) {
         r = memory_fs_mount(item->directory, &options, err);
     }
@@ -437,7 +437,7 @@ static int apply_empty(const struct item *item, struct tt_err *err)
 static int apply_projected(const struct item *item, struct tt_err *err)
 {
     if (item->unknown != NULL) {
-        if (project_is_there(item->directory)) {
+        if (atomic_writer_has_content(item->directory)) {
             return TT_OK;
         }
         if (err != NULL) {
@@ -446,16 +446,16 @@ static int apply_projected(const struct item *item, struct tt_err *err)
         return item->unknown->code;
     }
     const struct memory_fs_options options = {
-        .size_max = item->size_max, .mode = PROJECTED_MODE, .no_programs = true};
+        .size_max = item->size_max, .mode = PROJECTED_MODE, .no_exec = true};
     int r = TT_OK;
     if (item->in_memory) {
-        r = tt_dir_make(item->directory, PROJECTED_MODE, err);
+        r = tt_dir_create(item->directory, PROJECTED_MODE, err);
     }
     if (r == TT_OK && item->in_memory) {
         r = memory_fs_mount(item->directory, &options, err);
     }
     return r == TT_OK
-               ? project_commit(item->directory, item->content.files, item->content.count, err)
+               ? atomic_writer_commit(item->directory, item->content.files, item->content.count, err)
                : r;
 }
 
@@ -482,12 +482,12 @@ static int apply_item(const struct item *item, struct tt_err *err)
 
 int volumes_apply(const struct volumes *plan, struct tt_err *err)
 {
-    int r = tt_dir_make(plan->directory, PRIVATE_MODE, err);
+    int r = tt_dir_create(plan->directory, PRIVATE_MODE, err);
     for (size_t i = 0; r == TT_OK && i < plan->item_count; i++) {
         r = apply_item(&plan->items[i], err);
     }
     for (size_t i = 0; r == TT_OK && i < plan->log_count; i++) {
-        r = tt_dir_make(plan->log_directories[i], PRIVATE_MODE, err);
+        r = tt_dir_create(plan->log_directories[i], PRIVATE_MODE, err);
     }
     return r;
 }

@@ -2,7 +2,7 @@
 
 #include "api/admission/review_text.h"
 
-enum { ABOUT_SIZE_MAX = 64 << 10 };
+enum { ATTRIBUTES_SIZE_MAX = 64 << 10 };
 
 int tt_conditions_read(struct tt_arena *arena, yyjson_val *list, enum tt_expression_variable place,
                        struct tt_conditions *ret_conditions, struct tt_err *err)
@@ -28,15 +28,15 @@ int tt_evaluation_begin(struct tt_evaluation *evaluation, struct tt_admission *a
                         const struct tt_review *review, const struct tt_kind *as,
                         struct tt_err *err)
 {
-    const struct review_question question = {.review = review, .as = as};
-    TT_AUTO_BUF struct tt_buf about;
+    const struct review_request request = {.review = review, .as = as};
+    TT_AUTO_BUF struct tt_buf attributes;
     yyjson_mut_doc *doc = NULL;
-    tt_buf_init(&about, ABOUT_SIZE_MAX);
-    review_write_about(&about, &question, admission);
+    tt_buf_init(&attributes, ATTRIBUTES_SIZE_MAX);
+    review_write_attributes(&attributes, &request, admission);
     *evaluation =
-        (struct tt_evaluation){.arena = admission->arena, .work = &admission->reviews->work};
-    int r = tt_buf_ok(&about) ? tt_json_parse(admission->arena, tt_buf_view(&about),
-                                              TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err)
+        (struct tt_evaluation){.arena = admission->arena, .budget = &admission->reviews->budget};
+    int r = tt_buf_ok(&attributes) ? tt_json_parse(admission->arena, tt_buf_view(&attributes),
+                                              TT_JSON_DUPLICATES_REJECT, NULL, &doc, err)
                               : TT_FAIL(err, TT_ETOOLARGE, "the user has too many groups");
     if (r == TT_OK) {
         evaluation->values[TT_EXPRESSION_OBJECT] = tt_cel_json(review->object);
@@ -50,33 +50,33 @@ int tt_evaluate(const struct tt_evaluation *evaluation, const struct tt_cel *cel
                 struct tt_cel_value *ret_value, struct tt_err *err)
 {
     const struct tt_cel_run run = {
-        .arena = evaluation->arena, .values = evaluation->values, .work = evaluation->work};
+        .arena = evaluation->arena, .values = evaluation->values, .budget = evaluation->budget};
     return tt_cel_eval(cel, &run, ret_value, err);
 }
 
-int tt_evaluate_truth(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
-                      bool *ret_truth, struct tt_err *err)
+int tt_evaluate_bool(const struct tt_evaluation *evaluation, const struct tt_cel *cel,
+                      bool *ret_result, struct tt_err *err)
 {
     struct tt_cel_value value = {.type = TT_CEL_NULL};
     int r = tt_evaluate(evaluation, cel, &value, err);
-    *ret_truth = r == TT_OK && value.type == TT_CEL_BOOL && value.truth;
+    *ret_result = r == TT_OK && value.type == TT_CEL_BOOL && value.truth;
     return r == TT_OK && value.type != TT_CEL_BOOL
                ? TT_FAIL(err, TT_EINVALID, "the result is not a boolean")
                : r;
 }
 
-int tt_conditions_hold(const struct tt_conditions *conditions,
-                       const struct tt_evaluation *evaluation, bool *ret_holds, struct tt_err *err)
+int tt_conditions_match(const struct tt_conditions *conditions,
+                       const struct tt_evaluation *evaluation, bool *ret_matches, struct tt_err *err)
 {
     int failed = TT_OK;
-    *ret_holds = true;
+    *ret_matches = true;
     for (size_t i = 0; i < conditions->count; i++) {
         struct tt_err why;
         bool truth;
         tt_err_init(&why);
-        int r = tt_evaluate_truth(evaluation, conditions->items[i], &truth, &why);
+        int r = tt_evaluate_bool(evaluation, conditions->items[i], &truth, &why);
         if (r == TT_OK && !truth) {
-            *ret_holds = false;
+            *ret_matches = false;
             return TT_OK;
         }
         if (r) {

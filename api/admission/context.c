@@ -6,12 +6,12 @@
 #include "api/auth/rbac.h"
 #include "base/intmath.h"
 
-enum { COMPARES_USUAL = 8 };
+enum { COMPARES_INITIAL = 8 };
 
 /* Grows the array on demand: most writes depend on one or two rows, a saved plan on hundreds. */
-static bool make_room(struct tt_admission *admission)
+static bool grow_compares(struct tt_admission *admission)
 {
-    size_t cap = tt_size_min(tt_size_max(2 * admission->compare_cap, COMPARES_USUAL),
+    size_t cap = tt_size_min(tt_size_max(2 * admission->compare_cap, COMPARES_INITIAL),
                              TT_ADMISSION_COMPARES_MAX);
     struct tt_compare *more = tt_arena_alloc(admission->arena, cap * sizeof *more);
     if (more != NULL && admission->compare_count > 0) {
@@ -38,26 +38,26 @@ int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint
         return TT_FAIL(err, TT_ETOOLARGE, "the write depends on more than %d other objects",
                        TT_ADMISSION_COMPARES_MAX);
     }
-    if (admission->compare_count == admission->compare_cap && !make_room(admission)) {
+    if (admission->compare_count == admission->compare_cap && !grow_compares(admission)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     admission->compares[admission->compare_count++] = (struct tt_compare){key, mod_revision};
     return TT_OK;
 }
 
-int tt_admission_also(struct tt_admission *admission, const struct tt_txn_op *change,
+int tt_admission_add_op(struct tt_admission *admission, const struct tt_txn_op *change,
                       struct tt_err *err)
 {
     size_t i = 0;
-    while (i < admission->also_count && !tt_str_eq(admission->also[i].key, change->key)) {
+    while (i < admission->extra_op_count && !tt_str_eq(admission->extra_ops[i].key, change->key)) {
         i++;
     }
-    if (i == TT_ADMISSION_ALSO_MAX) {
+    if (i == TT_ADMISSION_EXTRA_OPS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the write changes more than %d other objects",
-                       TT_ADMISSION_ALSO_MAX);
+                       TT_ADMISSION_EXTRA_OPS_MAX);
     }
-    admission->also[i] = *change;
-    admission->also_count += i == admission->also_count;
+    admission->extra_ops[i] = *change;
+    admission->extra_op_count += i == admission->extra_op_count;
     const struct tt_item *item = tt_version_get(admission->version, change->key);
     return tt_admission_compare(admission, change->key, item ? item->mod_revision : 0, err);
 }
@@ -95,28 +95,28 @@ bool admission_rely_on_grant(struct tt_admission *admission, const struct tt_rba
     return r == TT_OK;
 }
 
-bool tt_admission_may(struct tt_admission *admission, const struct tt_rbac_request *question)
+bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_request *request)
 {
     const struct tt_auth_basis basis = {admission->version, admission->rbac};
     struct tt_rbac_grant rows = {0};
-    return tt_auth_may(admission->subject, question, &basis, &rows) &&
+    return tt_auth_allows(admission->subject, request, &basis, &rows) &&
            admission_rely_on_grant(admission, &rows);
 }
 
-bool admission_may_do_everything(struct tt_admission *admission)
+bool admission_is_superuser(struct tt_admission *admission)
 {
-    const struct tt_rbac_request question = {.verb = TT_STR("*"),
+    const struct tt_rbac_request request = {.verb = TT_STR("*"),
                                              .group = TT_STR("*"),
                                              .resource = TT_STR("*"),
                                              .subresource = TT_STR(""),
                                              .ns = TT_STR(""),
                                              .name = TT_STR(""),
                                              .every_name = true};
-    return admission->subject && tt_admission_may(admission, &question);
+    return admission->subject && tt_admission_allows(admission, &request);
 }
 
-int admission_refuse(struct tt_admission *admission, int code, const char *text, struct tt_err *err)
+int admission_reject(struct tt_admission *admission, int code, const char *text, struct tt_err *err)
 {
-    admission->reviews->refusal = tt_str_c(text);
+    admission->reviews->rejection = tt_str_c(text);
     return TT_FAIL(err, code, "%s", text != NULL ? text : "a webhook denied the request");
 }

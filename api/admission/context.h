@@ -26,22 +26,22 @@ int admission_find(struct tt_admission *admission, const struct tt_object_ref *r
 /* Finds the default class: the one whose `annotation` is "true". Sets *ret_name to "" if there is
  * none (default_class.c). */
 int admission_default_class(struct tt_admission *admission, const struct tt_object_ref *classes,
-                            const char *mark, struct tt_str *ret_name,
+                            const char *annotation, struct tt_str *ret_name,
                             struct tt_err *err) TT_MUST_USE;
 /* Adds compares for the roles and bindings that granted a permission. Returns false if the limit of
  * compares is reached or one of the objects has changed. */
 bool admission_rely_on_grant(struct tt_admission *admission, const struct tt_rbac_grant *rows);
 /* Returns true if the subject has every permission; false if there is no subject. */
-bool admission_may_do_everything(struct tt_admission *admission);
+bool admission_is_superuser(struct tt_admission *admission);
 /* Returns an immutable copy of `value`, the form in which stored objects are read, or NULL if the
  * arena is full. */
-yyjson_val *admission_frozen(const struct tt_admission *admission, yyjson_mut_val *value);
+yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_val *value);
 /* Returns the resource and name that start a rejection message, such as `pods "web"`. */
 const char *admission_title(const struct tt_object *object, struct tt_arena *arena);
 
 /* Rejects the request with `text`, which is also kept in admission->reviews because the error may
  * truncate it. A NULL text means that the arena is full. */
-int admission_refuse(struct tt_admission *admission, int code, const char *text,
+int admission_reject(struct tt_admission *admission, int code, const char *text,
                      struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -9,8 +9,8 @@
 
 enum { BODY_MAX = TT_OBJECT_GROWN_MAX + 4096, TIMEOUT_S = 30 };
 
-static void write_question(struct tt_buf *buf, const struct tt_object *object,
-                           const struct tt_kind *wanted, size_t *ret_uid_end)
+static void write_request(struct tt_buf *buf, const struct tt_object *object,
+                           const struct tt_kind *target, size_t *ret_uid_end)
 {
     struct tt_json_writer w;
     char uid[TT_UUID_TEXT_SIZE];
@@ -22,7 +22,7 @@ static void write_question(struct tt_buf *buf, const struct tt_object *object,
     tt_json_object(&w, "request");
     tt_json_c(&w, "uid", uid);
     *ret_uid_end = buf->len;
-    tt_json_str(&w, "desiredAPIVersion", wanted->api_version);
+    tt_json_str(&w, "desiredAPIVersion", target->api_version);
     tt_json_array(&w, "objects");
     tt_json_raw(&w, NULL, TT_STR(""));
     tt_json_mut_write(buf, object->root);
@@ -34,7 +34,7 @@ static void write_question(struct tt_buf *buf, const struct tt_object *object,
 static int failed(struct tt_admission *admission, const struct tt_object *object, const char *why,
                   struct tt_err *err)
 {
-    return admission_refuse(
+    return admission_reject(
         admission, TT_EINTERNAL,
         tt_arena_printf(admission->arena, "conversion webhook for %.*s, Kind=%.*s failed: %s",
                         TT_STR_ARG(object->kind->api_version), TT_STR_ARG(object->kind->kind), why),
@@ -43,7 +43,7 @@ static int failed(struct tt_admission *admission, const struct tt_object *object
 
 /* Returns an error message if the webhook returned the wrong type or changed the object's identity,
  * else NULL. A webhook may change labels, annotations and fields outside metadata. */
-static const char *check(const struct tt_object *object, const struct tt_object *other)
+static const char *check_converted(const struct tt_object *object, const struct tt_object *other)
 {
     if (!tt_str_eq(tt_json_mut_get_str(other->root, "apiVersion"), other->kind->api_version) ||
         !tt_str_eq(tt_json_mut_get_str(other->root, "kind"), other->kind->kind)) {
@@ -55,14 +55,14 @@ static const char *check(const struct tt_object *object, const struct tt_object 
                : "it changed the name or uid of the object";
 }
 
-static int read_answer(struct tt_admission *admission, struct tt_object *object,
-                       const struct tt_kind *wanted, const struct tt_webhook_call *call,
+static int read_response(struct tt_admission *admission, struct tt_object *object,
+                       const struct tt_kind *target, const struct tt_webhook_call *call,
                        struct tt_err *err)
 {
-    struct tt_object other = {.kind = wanted, .arena = object->arena};
+    struct tt_object other = {.kind = target, .arena = object->arena};
     struct tt_issues ignored;
     yyjson_doc *doc = NULL;
-    if (call->code != TT_OK || tt_json_read(object->arena, call->answer, &doc, NULL) != TT_OK) {
+    if (call->code != TT_OK || tt_json_read(object->arena, call->response, &doc, NULL) != TT_OK) {
         return failed(admission, object, call->code ? call->message : "its response is not valid JSON", err);
     }
     yyjson_val *response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");
@@ -80,7 +80,7 @@ static int read_answer(struct tt_admission *admission, struct tt_object *object,
         return r;
     }
     other.root = yyjson_mut_doc_get_root(other.doc);
-    const char *problem = check(object, &other);
+    const char *problem = check_converted(object, &other);
     if (problem != NULL) {
         return failed(admission, object, problem, err);
     }
@@ -92,27 +92,27 @@ static int read_answer(struct tt_admission *admission, struct tt_object *object,
 }
 
 static int convert_to(struct tt_admission *admission, struct tt_object *object,
-                      const struct tt_kind *wanted, struct tt_err *err)
+                      const struct tt_kind *target, struct tt_err *err)
 {
     const struct tt_kind *kind = object->kind;
     TT_AUTO_BUF struct tt_buf body;
-    struct tt_webhook_call like = {.asked = UINT64_MAX - kind->defined_at,
+    struct tt_webhook_call probe = {.webhook_id = UINT64_MAX - kind->defined_at,
                                    .version = REVIEW_VERSION};
     tt_buf_init(&body, BODY_MAX);
-    write_question(&body, object, wanted, &like.uid_end);
+    write_request(&body, object, target, &probe.uid_end);
     if (!tt_buf_ok(&body)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to be converted");
     }
-    like.body = tt_buf_view(&body);
-    const struct tt_webhook_call *call = tt_reviews_find(admission->reviews, &like);
+    probe.body = tt_buf_view(&body);
+    const struct tt_webhook_call *call = tt_reviews_find(admission->reviews, &probe);
     if (call != NULL) {
-        return read_answer(admission, object, wanted, call, err);
+        return read_response(admission, object, target, call, err);
     }
-    const struct tt_webhook_wanted question = {
-        .client = admission_frozen(admission, yyjson_mut_obj_get(kind->conversion, "clientConfig")),
+    const struct tt_webhook_options options = {
+        .client = admission_freeze(admission, yyjson_mut_obj_get(kind->conversion, "clientConfig")),
         .name = kind->plural,
         .timeout_s = TIMEOUT_S};
-    return tt_reviews_want(admission->reviews, &like, &question, err);
+    return tt_reviews_enqueue(admission->reviews, &probe, &options, err);
 }
 
 static int convert(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
@@ -147,7 +147,7 @@ int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
     int r = stored != NULL
                 ? tt_object_stored(kind, admission->arena, stored->value.bytes, 0, &old, err)
                 : TT_OK;
-    bool is_same = r == TT_OK && stored != NULL && tt_versions_same(object, &old);
+    bool is_same = r == TT_OK && stored != NULL && tt_versions_equal(object, &old);
     object->versions = is_same ? old.versions : NULL;
     return r || is_same || kind->conversion == NULL ? r : convert(admission, object, err);
 }

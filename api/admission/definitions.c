@@ -7,7 +7,7 @@
 #include "model/crd/crd.h"
 #include "model/object/keys.h"
 
-bool tt_definitions_are_known(const struct tt_registry *registry, const struct tt_version *version)
+bool tt_definitions_are_loaded(const struct tt_registry *registry, const struct tt_version *version)
 {
     return tt_registry_revision(registry) >= tt_version_marked(version, TT_MARK_DEFINITIONS);
 }
@@ -18,7 +18,7 @@ static int by_age(const void *left, const void *right)
     return (*a)->create_revision < (*b)->create_revision ? -1 : 1;
 }
 
-void tt_definitions_take(struct tt_registry *registry, struct tt_version *version)
+void tt_definitions_load(struct tt_registry *registry, struct tt_version *version)
 {
     TT_AUTO_BUF struct tt_buf end;
     tt_buf_init(&end, TT_OBJECT_KEY_SIZE_MAX);

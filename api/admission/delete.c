@@ -99,9 +99,9 @@ static int check_preconditions(const struct tt_object *object, uint64_t mod_revi
 static int check_protected(const struct tt_object *object, struct tt_err *err)
 {
     struct tt_str name = tt_object_name(object);
-    const char *const *lasting = tt_kind_behaviour(object->kind)->lasting;
-    for (size_t i = 0; lasting != NULL && lasting[i] != NULL; i++) {
-        if (tt_str_eq_c(name, lasting[i])) {
+    const char *const *undeletable = tt_kind_strategy(object->kind)->protected_names;
+    for (size_t i = 0; undeletable != NULL && undeletable[i] != NULL; i++) {
+        if (tt_str_eq_c(name, undeletable[i])) {
             return TT_FAIL(err, TT_EFORBIDDEN,
                            "%.*s \"%.*s\" is forbidden: this %.*s may not be deleted",
                            TT_STR_ARG(object->kind->plural), TT_STR_ARG(name),

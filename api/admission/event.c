@@ -26,13 +26,13 @@ static int forbid(const struct tt_admission *admission, const struct tt_object *
                    what);
 }
 
-static int check_about(const struct tt_admission *admission, const struct tt_object *event,
+static int check_involved_object(const struct tt_admission *admission, const struct tt_object *event,
                        struct tt_err *err)
 {
-    yyjson_mut_val *about = tt_json_mut_get(event->root, "involvedObject");
-    struct tt_str kind = tt_json_mut_str_of(tt_json_member(about, TT_STR("kind")));
-    struct tt_str name = tt_json_mut_str_of(tt_json_member(about, TT_STR("name")));
-    struct tt_str ns = tt_json_mut_str_of(tt_json_member(about, TT_STR("namespace")));
+    yyjson_mut_val *involved = tt_json_mut_get(event->root, "involvedObject");
+    struct tt_str kind = tt_json_mut_str_of(tt_json_member(involved, TT_STR("kind")));
+    struct tt_str name = tt_json_mut_str_of(tt_json_member(involved, TT_STR("name")));
+    struct tt_str ns = tt_json_mut_str_of(tt_json_member(involved, TT_STR("namespace")));
     struct tt_str node = admission->grant.event_node;
     if (tt_str_eq_c(kind, "Node") && tt_str_eq(name, node)) {
         return tt_str_eq_c(tt_object_namespace(event), "default")
@@ -52,20 +52,20 @@ static int check_about(const struct tt_admission *admission, const struct tt_obj
 
 /* Rejects an Event that has finalizers or owner references. Also applied to the existing Event,
  * because the agent must not remove them. */
-static int check_bonds(const struct tt_admission *admission, const struct tt_object *event,
+static int check_metadata(const struct tt_admission *admission, const struct tt_object *event,
                        struct tt_err *err)
 {
     static const struct {
         const char *path; /* dotted path; must be absent or empty */
         const char *what; /* message text after the node name */
-    } bonds[] = {
+    } fields[] = {
         {"metadata.finalizers", "is not allowed to modify finalizers"},
         {"metadata.ownerReferences", "is not allowed to modify owner references"},
     };
-    for (size_t i = 0; i < sizeof bonds / sizeof bonds[0]; i++) {
-        yyjson_mut_val *list = tt_json_mut_get(event->root, bonds[i].path);
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_mut_val *list = tt_json_mut_get(event->root, fields[i].path);
         if (list != NULL && (!yyjson_mut_is_arr(list) || yyjson_mut_arr_size(list) > 0)) {
-            return forbid(admission, event, bonds[i].what, err);
+            return forbid(admission, event, fields[i].what, err);
         }
     }
     return TT_OK;
@@ -84,11 +84,11 @@ static int check_size(const struct tt_admission *admission, const struct tt_obje
 }
 
 /* Computes the key range of the Events about the given object, from their name prefix. */
-static int events_range(const struct tt_object *event, struct tt_str about, struct tt_buf *from,
+static int events_range(const struct tt_object *event, struct tt_str involved, struct tt_buf *from,
                         struct tt_buf *to, struct tt_err *err)
 {
     struct tt_object_ref ref = {TT_STR(""), TT_STR("events"), tt_object_namespace(event),
-                                tt_str_head(about, NAME_PREFIX_MAX)};
+                                tt_str_head(involved, NAME_PREFIX_MAX)};
     int r = tt_key_object(from, &ref, err);
     if (r == TT_OK) {
         tt_buf_char(from, '.');
@@ -99,7 +99,7 @@ static int events_range(const struct tt_object *event, struct tt_str about, stru
 
 /* Adds a write of the agent's row to each Event create, so that no two creates are admitted against
  * the same state. */
-static int take_turn(struct tt_admission *admission, struct tt_err *err)
+static int serialize_creates(struct tt_admission *admission, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
@@ -108,10 +108,10 @@ static int take_turn(struct tt_admission *admission, struct tt_err *err)
     if (!copy) {
         return r ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
-    const struct tt_txn_op turn = {.kind = TT_OP_PUT,
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
                                    .key = tt_str(copy, key.len),
                                    .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
-    return tt_admission_also(admission, &turn, err);
+    return tt_admission_add_op(admission, &put, err);
 }
 
 int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_object *event,
@@ -120,18 +120,18 @@ int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_ob
     if (admission->grant.event_node.len == 0) {
         return TT_OK;
     }
-    struct tt_str about = tt_json_mut_get_str(event->root, "involvedObject.name");
+    struct tt_str involved = tt_json_mut_get_str(event->root, "involvedObject.name");
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
     tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
-    int r = events_range(event, about, &from, &to, err);
+    int r = events_range(event, involved, &from, &to, err);
     if (r) {
         return r;
     }
     struct tt_str name = tt_object_name(event);
-    about = tt_str_head(about, NAME_PREFIX_MAX);
-    if (!tt_str_starts(name, about) || !tt_str_starts(tt_str_skip(name, about.len), TT_STR("."))) {
+    involved = tt_str_head(involved, NAME_PREFIX_MAX);
+    if (!tt_str_starts(name, involved) || !tt_str_starts(tt_str_skip(name, involved.len), TT_STR("."))) {
         return forbid(admission, event,
                       "may only report Events named <object name>.<suffix>", err);
     }
@@ -142,7 +142,7 @@ int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_ob
                       "has reached the limit of 128 Events for this object: the oldest expire after an hour",
                       err);
     }
-    return take_turn(admission, err);
+    return serialize_creates(admission, err);
 }
 
 int tt_admit_own_event(const struct tt_admission *admission, const struct tt_object *event,
@@ -151,9 +151,9 @@ int tt_admit_own_event(const struct tt_admission *admission, const struct tt_obj
     if (admission->grant.event_node.len == 0) {
         return TT_OK;
     }
-    int r = check_about(admission, event, err);
+    int r = check_involved_object(admission, event, err);
     if (r == TT_OK) {
-        r = check_bonds(admission, event, err);
+        r = check_metadata(admission, event, err);
     }
     return r ? r : check_size(admission, event, err);
 }
@@ -161,5 +161,5 @@ int tt_admit_own_event(const struct tt_admission *admission, const struct tt_obj
 int tt_admit_own_event_update(const struct tt_admission *admission, const struct tt_object *old,
                               struct tt_err *err)
 {
-    return admission->grant.event_node.len > 0 ? check_bonds(admission, old, err) : TT_OK;
+    return admission->grant.event_node.len > 0 ? check_metadata(admission, old, err) : TT_OK;
 }

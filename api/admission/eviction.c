@@ -19,7 +19,7 @@ struct search {
     size_t count;                   /* number of matching budgets */
 };
 
-static int see_budget(void *ctx, const struct tt_item *item, struct tt_err *err)
+static int visit_budget(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct search *search = ctx;
     struct tt_arena *arena = search->admission->arena;
@@ -42,14 +42,14 @@ static bool is_ready(const struct tt_object *pod)
     return tt_str_eq_c(tt_json_mut_get_str(tt_object_condition(pod, "Ready"), "status"), "True");
 }
 
-static bool has_nothing_to_lose(const struct tt_object *pod)
+static bool can_ignore_budget(const struct tt_object *pod)
 {
     struct tt_str phase = tt_json_mut_get_str(pod->root, "status.phase");
     return tt_object_is_deleting(pod) || tt_str_eq_c(phase, "Succeeded") ||
            tt_str_eq_c(phase, "Failed") || tt_str_eq_c(phase, "Pending");
 }
 
-static int refuse(struct tt_admission *admission, const struct tt_object *budget,
+static int reject(struct tt_admission *admission, const struct tt_object *budget,
                   struct tt_err *err)
 {
     if (admission->causes != NULL) {
@@ -63,24 +63,24 @@ static int refuse(struct tt_admission *admission, const struct tt_object *budget
                    "Cannot evict pod as it would violate the pod's disruption budget.");
 }
 
-static int take_one(struct tt_admission *admission, const struct tt_item *item,
+static int decrement_budget(struct tt_admission *admission, const struct tt_item *item,
                     struct tt_object *budget, struct tt_str pod, struct tt_err *err)
 {
     char now[TT_TIME_TEXT_SIZE];
     struct tt_str since = tt_str(now, tt_time_format(admission->now_ms, now));
     int64_t left = tt_json_mut_get_i64(budget->root, "status.disruptionsAllowed", 0);
-    yyjson_mut_val *leaving = tt_json_mut_get(budget->root, "status.disruptedPods");
+    yyjson_mut_val *disrupted = tt_json_mut_get(budget->root, "status.disruptedPods");
     struct tt_txn_op change = {
         .kind = TT_OP_PUT, .key = item->key, .value = {.codec = TT_CODEC_JSON}};
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TT_OBJECT_GROWN_MAX);
-    if (leaving == NULL) {
-        leaving = yyjson_mut_obj(budget->doc);
-        if (!tt_json_set(budget->doc, budget->root, "status.disruptedPods", leaving)) {
+    if (disrupted == NULL) {
+        disrupted = yyjson_mut_obj(budget->doc);
+        if (!tt_json_set(budget->doc, budget->root, "status.disruptedPods", disrupted)) {
             return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
         }
     }
-    if (!tt_json_put_str(budget->doc, leaving, pod, since) ||
+    if (!tt_json_put_str(budget->doc, disrupted, pod, since) ||
         !tt_json_put_i64(budget->doc, tt_json_mut_get(budget->root, "status"),
                          TT_STR("disruptionsAllowed"), left - 1)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
@@ -91,10 +91,10 @@ static int take_one(struct tt_admission *admission, const struct tt_item *item,
         return r != TT_OK ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     change.value.bytes = tt_str(copy, buf.len);
-    return tt_admission_also(admission, &change, err);
+    return tt_admission_add_op(admission, &change, err);
 }
 
-static int ask(struct tt_admission *admission, const struct tt_item *item, struct tt_object *pod,
+static int check_budget(struct tt_admission *admission, const struct tt_item *item, struct tt_object *pod,
                struct tt_err *err)
 {
     const struct tt_kind *kind =
@@ -106,22 +106,22 @@ static int ask(struct tt_admission *admission, const struct tt_item *item, struc
     }
     int64_t healthy = tt_json_mut_get_i64(budget.root, "status.currentHealthy", 0);
     int64_t desired = tt_json_mut_get_i64(budget.root, "status.desiredHealthy", 0);
-    bool is_seen = tt_json_mut_get_i64(budget.root, "status.observedGeneration", 0) >=
+    bool is_observed = tt_json_mut_get_i64(budget.root, "status.observedGeneration", 0) >=
                    tt_json_mut_get_i64(budget.root, "metadata.generation", 0);
     struct tt_str policy = tt_json_mut_get_str(budget.root, "spec.unhealthyPodEvictionPolicy");
-    bool may_go = tt_str_eq_c(policy, "AlwaysAllow") || (desired > 0 && healthy >= desired);
-    if (!is_ready(pod) && may_go) {
+    bool can_evict_unready = tt_str_eq_c(policy, "AlwaysAllow") || (desired > 0 && healthy >= desired);
+    if (!is_ready(pod) && can_evict_unready) {
         return tt_admission_compare(admission, item->key, item->mod_revision, err);
     }
-    if (!is_seen || tt_json_mut_get_i64(budget.root, "status.disruptionsAllowed", 0) <= 0) {
-        return refuse(admission, &budget, err);
+    if (!is_observed || tt_json_mut_get_i64(budget.root, "status.disruptionsAllowed", 0) <= 0) {
+        return reject(admission, &budget, err);
     }
-    return take_one(admission, item, &budget, tt_object_name(pod), err);
+    return decrement_budget(admission, item, &budget, tt_object_name(pod), err);
 }
 
 /* Adds the DisruptionTarget condition, which Jobs and users read. Returns false if the arena is
  * full. */
-static bool say_why(const struct tt_admission *admission, struct tt_object *pod)
+static bool add_disruption_condition(const struct tt_admission *admission, struct tt_object *pod)
 {
     char now[TT_TIME_TEXT_SIZE];
     struct tt_str since = tt_str(now, tt_time_format(admission->now_ms, now));
@@ -146,20 +146,20 @@ int tt_admit_eviction(struct tt_admission *admission, struct tt_object *pod, str
                                           .ns = tt_object_namespace(pod)};
     yyjson_mut_val *labels = tt_json_mut_get(pod->root, "metadata.labels");
     struct search search = {.admission = admission,
-                            .labels = labels != NULL ? admission_frozen(admission, labels) : NULL};
-    if (has_nothing_to_lose(pod)) {
+                            .labels = labels != NULL ? admission_freeze(admission, labels) : NULL};
+    if (can_ignore_budget(pod)) {
         return TT_OK;
     }
-    int r = admission_each(admission, &budgets, see_budget, &search, err);
+    int r = admission_each(admission, &budgets, visit_budget, &search, err);
     if (r == TT_OK && search.count > 1) {
         return TT_FAIL(err, TT_EINTERNAL,
                        "This pod has more than one PodDisruptionBudget, which the eviction "
                        "subresource does not support.");
     }
     if (r == TT_OK && search.budget != NULL) {
-        r = ask(admission, search.budget, pod, err);
+        r = check_budget(admission, search.budget, pod, err);
     }
-    return r != TT_OK || say_why(admission, pod)
+    return r != TT_OK || add_disruption_condition(admission, pod)
                ? r
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }

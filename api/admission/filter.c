@@ -16,7 +16,7 @@ const char *tt_review_operation_name(enum tt_review_operation operation)
 
 /* ---- rules ---- */
 
-static bool has(yyjson_val *list, struct tt_str word)
+static bool list_matches(yyjson_val *list, struct tt_str word)
 {
     size_t i, n;
     yyjson_val *item;
@@ -32,7 +32,7 @@ static bool has(yyjson_val *list, struct tt_str word)
 
 /* Matches the patterns "pods", "pods/log", "pods" + "/" + "*", "*" (no subresources) and "*" + "/"
  * + "status". */
-static bool names_resource(struct tt_str text, const struct tt_review *review)
+static bool resource_matches(struct tt_str text, const struct tt_review *review)
 {
     struct tt_str sub = text, resource;
     (void)tt_str_cut(&sub, '/', &resource); /* never NULL after schema validation */
@@ -48,7 +48,7 @@ static bool has_resource(yyjson_val *list, const struct tt_review *review)
     yyjson_val *item;
     yyjson_arr_foreach(list, i, n, item)
     {
-        if (names_resource(tt_json_str_of(item), review)) {
+        if (resource_matches(tt_json_str_of(item), review)) {
             return true;
         }
     }
@@ -57,7 +57,7 @@ static bool has_resource(yyjson_val *list, const struct tt_review *review)
 
 /* Returns the first of `versions` that is served, or NULL. For a kind with a conversion webhook,
  * returns the version that was written, because the object has not been converted yet. */
-static const struct tt_kind *other_version(yyjson_val *versions, const struct tt_kind *kind,
+static const struct tt_kind *equivalent_version(yyjson_val *versions, const struct tt_kind *kind,
                                            const struct tt_kinds *kinds)
 {
     size_t i, n;
@@ -87,13 +87,13 @@ static bool has_name(yyjson_val *names, const struct tt_review *review)
     return yyjson_arr_size(names) == 0;
 }
 
-static bool fits(yyjson_val *rule, const struct tt_review *review)
+static bool rule_matches(yyjson_val *rule, const struct tt_review *review)
 {
     struct tt_str scope = tt_json_get_str(rule, "scope");
     const char *own = review->kind->namespaced ? "Namespaced" : "Cluster";
-    return has(yyjson_obj_get(rule, "operations"),
+    return list_matches(yyjson_obj_get(rule, "operations"),
                tt_str_c(tt_review_operation_name(review->operation))) &&
-           has(yyjson_obj_get(rule, "apiGroups"), review->kind->group) &&
+           list_matches(yyjson_obj_get(rule, "apiGroups"), review->kind->group) &&
            has_resource(yyjson_obj_get(rule, "resources"), review) &&
            has_name(yyjson_obj_get(rule, "resourceNames"), review) &&
            (scope.len == 0 || tt_str_eq_c(scope, "*") || tt_str_eq_c(scope, own));
@@ -111,14 +111,14 @@ static const struct tt_kind *match_rules(yyjson_val *rules, bool is_exact,
     yyjson_arr_foreach(rules, i, n, rule)
     {
         yyjson_val *versions = yyjson_obj_get(rule, "apiVersions");
-        if (!fits(rule, review)) {
+        if (!rule_matches(rule, review)) {
             continue;
         }
-        if (has(versions, review->kind->version)) {
+        if (list_matches(versions, review->kind->version)) {
             return review->kind;
         }
         if (found == NULL && !is_exact && kinds != NULL) {
-            found = other_version(versions, review->kind, kinds);
+            found = equivalent_version(versions, review->kind, kinds);
         }
     }
     return found;
@@ -191,11 +191,11 @@ int tt_filter_match(const struct tt_review_filter *filter, struct tt_admission *
                     const struct tt_review *review, const struct tt_kind **ret_as,
                     struct tt_err *err)
 {
-    bool is_any = filter->is_open && yyjson_arr_size(filter->rules) == 0;
+    bool is_any = filter->matches_by_default && yyjson_arr_size(filter->rules) == 0;
     /* This group is exempt; otherwise a webhook could block its own removal. */
-    bool is_own = tt_str_eq_c(review->kind->group, TT_REVIEW_GROUP);
+    bool is_exempt = tt_str_eq_c(review->kind->group, TT_REVIEW_GROUP);
     const struct tt_kind *as =
-        is_own   ? NULL
+        is_exempt   ? NULL
         : is_any ? review->kind
                  : match_rules(filter->rules, filter->is_exact, admission->kinds, review);
     bool matches = false;

@@ -39,7 +39,7 @@ struct tt_review {
 struct tt_review_filter {
     yyjson_val *rules;                          /* at least one must match */
     yyjson_val *excluded;                       /* none may match; NULL if there are none */
-    bool is_open;                               /* empty rules match all requests instead of none */
+    bool matches_by_default;                               /* empty rules match all requests instead of none */
     bool is_exact;                              /* matchPolicy is Exact */
     const struct tt_label_selector *namespaces; /* never NULL */
     const struct tt_label_selector *objects;    /* never NULL */

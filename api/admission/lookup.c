@@ -48,7 +48,7 @@ int admission_find(struct tt_admission *admission, const struct tt_object_ref *r
     return item == NULL ? r : admission_read(admission, item, ret_root, err);
 }
 
-yyjson_val *admission_frozen(const struct tt_admission *admission, yyjson_mut_val *value)
+yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_val *value)
 {
     yyjson_alc alc;
     tt_json_alc(admission->arena, &alc);

@@ -37,7 +37,7 @@ int tt_admit_namespace(struct tt_admission *admission, const struct tt_object *o
         return TT_FAIL(err, TT_ENOTFOUND, "namespaces \"%.*s\" not found", TT_STR_ARG(ns));
     }
     if (is_terminating(admission, item->value.bytes)) {
-        admission->ns_is_ending = true;
+        admission->ns_is_terminating = true;
         if (admission->causes != NULL) {
             tt_issues_add(admission->causes, TT_ISSUE_TERMINATING, TT_STR("metadata.namespace"),
                           "namespace %.*s is being terminated", TT_STR_ARG(ns));
@@ -83,7 +83,7 @@ int tt_admit_grant(const struct tt_admission *admission, const struct tt_object 
 
 /* Prepares a new object and runs the mutating webhooks. A mutated object is prepared again, so that
  * webhook output cannot bypass the common rules. */
-static int create_prepared(struct tt_admission *admission, struct tt_object *object,
+static int prepare_and_mutate(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_object_create *params, struct tt_err *err)
 {
     bool is_changed = false;
@@ -114,8 +114,8 @@ int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
 {
     TT_ASSERT(admission->causes != NULL);
     admission->missing_ns = TT_STR("");
-    admission->ns_is_ending = false;
-    int r = create_prepared(admission, object, params, err);
+    admission->ns_is_terminating = false;
+    int r = prepare_and_mutate(admission, object, params, err);
     if (r == TT_OK) {
         r = admission_chain_create(admission, object, err);
     }
@@ -142,7 +142,7 @@ int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
 
 /* ---- updates ---- */
 
-static struct tt_review update_of(const struct tt_object *object, const struct tt_object *old,
+static struct tt_review update_review(const struct tt_object *object, const struct tt_object *old,
                                   enum tt_object_part part)
 {
     static const char *const subresources[] = {[TT_PART_MAIN] = "",
@@ -163,22 +163,22 @@ int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
 {
     bool is_changed = false;
     int r = tt_object_prepare_update(object, old, part, err);
-    struct tt_review review = update_of(object, old, part);
+    struct tt_review review = update_review(object, old, part);
     r = r ? r : tt_review_mutate(admission, &review, object, &is_changed, err);
     return r || !is_changed ? r : tt_object_prepare_update(object, old, part, err);
 }
 
-int tt_admit_reviewed(struct tt_admission *admission, const struct tt_object *object,
+int tt_admit_validate(struct tt_admission *admission, const struct tt_object *object,
                       const struct tt_object *old, enum tt_object_part part, struct tt_err *err)
 {
-    const struct tt_review review = update_of(object, old, part);
+    const struct tt_review review = update_review(object, old, part);
     int r = part == TT_PART_MAIN ? admission_chain_validate(admission, object, err) : TT_OK;
     return r ? r : tt_review_validate(admission, &review, err);
 }
 
 /* Limits the size of a Delivery's status. Another cluster writes it, and must not be able to fill
  * every server in this one. */
-static int check_report(const struct tt_object *object, struct tt_err *err)
+static int check_site_status(const struct tt_object *object, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_mut_val *status = yyjson_mut_obj_get(object->root, "status");
@@ -196,7 +196,7 @@ int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err)
 {
     bool is_site = admission->subject != NULL && admission->subject->kind == TT_SUBJECT_SITE;
-    int r = is_site ? check_report(object, err) : TT_OK;
+    int r = is_site ? check_site_status(object, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }

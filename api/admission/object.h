@@ -19,7 +19,7 @@
 struct tt_reviews;
 enum {
     TT_ADMISSION_COMPARES_MAX = 224, /* mostly for the objects that a saved plan read */
-    TT_ADMISSION_ALSO_MAX = 11,      /* 8 ResourceQuotas plus the rows of an Execution */
+    TT_ADMISSION_EXTRA_OPS_MAX = 11,      /* 8 ResourceQuotas plus the rows of an Execution */
 };
 struct tt_admission {
     struct tt_version *version;       /* borrowed */
@@ -35,9 +35,9 @@ struct tt_admission {
     size_t compare_cap;
     struct tt_issues *causes; /* borrowed; validation errors; required for creates */
     struct tt_str missing_ns; /* Namespace whose absence caused the rejection, or "" */
-    bool ns_is_ending;        /* rejected because the Namespace is terminating */
-    struct tt_txn_op also[TT_ADMISSION_ALSO_MAX]; /* additional writes of the transaction; in the arena */
-    size_t also_count;                            /* pending extra_ops are treated as stored */
+    bool ns_is_terminating;        /* rejected because the Namespace is terminating */
+    struct tt_txn_op extra_ops[TT_ADMISSION_EXTRA_OPS_MAX]; /* additional writes of the transaction; in the arena */
+    size_t extra_op_count;                            /* pending extra_ops are treated as stored */
 };
 
 /* Admits a new object. Every create, by a client or by the control plane, goes through this
@@ -52,7 +52,7 @@ int tt_admit_prepare(struct tt_admission *admission, struct tt_object *object,
                      struct tt_err *err) TT_MUST_USE;
 /* Runs the last stage of an update, after schema validation: the validating plugins, policies and
  * webhooks. */
-int tt_admit_reviewed(struct tt_admission *admission, const struct tt_object *object,
+int tt_admit_validate(struct tt_admission *admission, const struct tt_object *object,
                       const struct tt_object *old, enum tt_object_part part,
                       struct tt_err *err) TT_MUST_USE;
 /* Admits an update of the main resource: runs the plugins, rejects new finalizers on an object that
@@ -91,10 +91,10 @@ int tt_admit_own_event_create(struct tt_admission *admission, const struct tt_ob
                               struct tt_err *err) TT_MUST_USE;
 /* Reports whether the subject is authorized for `request`, and adds compares for the rows that
  * grant the permission. */
-bool tt_admission_may(struct tt_admission *admission, const struct tt_rbac_request *question);
+bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_request *request);
 
 /* Returns the Pod Security level above which the object's pods cause a warning (pod_security.c). */
-enum tt_pod_security tt_admission_wished(struct tt_admission *admission,
+enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
                                          const struct tt_object *object);
 
 /* Checks that the pod's PodDisruptionBudget allows an eviction, charges the budget and adds the
@@ -131,7 +131,7 @@ int tt_admission_compare(struct tt_admission *admission, struct tt_str key, uint
                          struct tt_err *err) TT_MUST_USE;
 /* Adds a write of another row to the transaction, conditional on that row being unchanged. A later
  * change to the same row replaces the earlier one. */
-int tt_admission_also(struct tt_admission *admission, const struct tt_txn_op *change,
+int tt_admission_add_op(struct tt_admission *admission, const struct tt_txn_op *change,
                       struct tt_err *err) TT_MUST_USE;
 
 #endif

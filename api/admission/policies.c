@@ -13,12 +13,12 @@
 
 /* ---- reading ---- */
 
-bool tt_policies_own(struct tt_str key)
+bool tt_policies_is_key(struct tt_str key)
 {
     return tt_str_starts(key, TT_STR(POLICIES)) || tt_str_starts(key, TT_STR(BINDINGS));
 }
 
-static void *room(struct tt_arena *arena, size_t size, struct tt_err *err)
+static void *alloc_zeroed(struct tt_arena *arena, size_t size, struct tt_err *err)
 {
     void *found = tt_arena_alloc(arena, size > 0 ? size : 1);
     if (found != NULL) {
@@ -48,8 +48,8 @@ static int read_expressions(struct tt_policy *policy, struct tt_arena *arena, st
     size_t i, n;
     policy->rule_count = yyjson_arr_size(rules);
     policy->variable_count = yyjson_arr_size(variables);
-    policy->rules = room(arena, policy->rule_count * sizeof *policy->rules, err);
-    policy->variables = room(arena, policy->variable_count * sizeof *policy->variables, err);
+    policy->rules = alloc_zeroed(arena, policy->rule_count * sizeof *policy->rules, err);
+    policy->variables = alloc_zeroed(arena, policy->variable_count * sizeof *policy->variables, err);
     int r = policy->rules != NULL && policy->variables != NULL ? TT_OK : TT_ETOOLARGE;
     yyjson_arr_foreach(variables, i, n, item)
     {
@@ -67,7 +67,7 @@ static int read_expressions(struct tt_policy *policy, struct tt_arena *arena, st
 static int read_policy(struct tt_policies *policies, struct tt_arena *arena, yyjson_val *root,
                        struct tt_err *err)
 {
-    struct tt_policy *policy = room(arena, sizeof *policy, err);
+    struct tt_policy *policy = alloc_zeroed(arena, sizeof *policy, err);
     if (policy == NULL) {
         return TT_ETOOLARGE;
     }
@@ -95,7 +95,7 @@ static int read_binding(struct tt_policies *policies, struct tt_arena *arena, yy
     if (policy == NULL) {
         return TT_OK; /* a binding has no effect until its policy exists */
     }
-    struct tt_policy_binding *binding = room(arena, sizeof *binding, err);
+    struct tt_policy_binding *binding = alloc_zeroed(arena, sizeof *binding, err);
     if (binding == NULL) {
         return TT_ETOOLARGE;
     }
@@ -104,7 +104,7 @@ static int read_binding(struct tt_policies *policies, struct tt_arena *arena, yy
     binding->policy = policy;
     int r = tt_filter_read(arena, yyjson_obj_get(spec, "matchResources"), "resourceRules",
                            &binding->filter, err);
-    binding->filter.is_open = true;
+    binding->filter.matches_by_default = true;
     if (policies->last != NULL) {
         policies->last->next = binding;
     } else {
@@ -136,20 +136,20 @@ static const struct tt_kind *param_kind(const struct tt_admission *admission, st
 /* Validation messages can reveal parameter values. A later write can change which object a binding
  * refers to, so the user needs access to all objects of the kind, or to all kinds if the kind is
  * not known yet. */
-int admission_policy_rights(struct tt_admission *admission, const struct tt_object *object,
+int admission_policy_authorize(struct tt_admission *admission, const struct tt_object *object,
                             struct tt_err *err)
 {
-    yyjson_mut_val *own = tt_json_mut_get(object->root, "spec.paramKind");
+    yyjson_mut_val *own_kind = tt_json_mut_get(object->root, "spec.paramKind");
     struct tt_str name = tt_json_mut_get_str(object->root, "spec.policyName");
     const struct tt_object_ref ref = {.group = TT_STR(TT_REVIEW_GROUP),
                                       .resource = TT_STR("validatingadmissionpolicies"),
                                       .ns = TT_STR(""),
                                       .name = name};
-    const struct tt_kind *kind = param_kind(admission, tt_json_mut_get_str(own, "apiVersion"),
-                                            tt_json_mut_get_str(own, "kind"));
+    const struct tt_kind *kind = param_kind(admission, tt_json_mut_get_str(own_kind, "apiVersion"),
+                                            tt_json_mut_get_str(own_kind, "kind"));
     bool has_params = tt_json_mut_get(object->root, "spec.paramRef") != NULL;
     yyjson_val *policy = NULL;
-    if (admission->subject == NULL || (own == NULL && !has_params)) {
+    if (admission->subject == NULL || (own_kind == NULL && !has_params)) {
         return TT_OK;
     }
     if (has_params && name.len > 0 && admission_find(admission, &ref, &policy, NULL) == TT_OK &&
@@ -157,14 +157,14 @@ int admission_policy_rights(struct tt_admission *admission, const struct tt_obje
         kind = param_kind(admission, tt_json_get_str(policy, "spec.paramKind.apiVersion"),
                           tt_json_get_str(policy, "spec.paramKind.kind"));
     }
-    const struct tt_rbac_request question = {.verb = TT_STR("get"),
+    const struct tt_rbac_request request = {.verb = TT_STR("get"),
                                              .group = kind ? kind->group : TT_STR("*"),
                                              .resource = kind ? kind->plural : TT_STR("*"),
                                              .subresource = TT_STR(""),
                                              .ns = TT_STR(""),
                                              .name = TT_STR(""),
                                              .every_name = true};
-    return tt_admission_may(admission, &question)
+    return tt_admission_allows(admission, &request)
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: user must have \"get\" permission on all objects of the "
@@ -194,8 +194,8 @@ static int set_params(struct tt_admission *admission, const struct tt_policy_bin
                       bool *ret_skips, struct tt_err *err)
 {
     yyjson_val *kind = yyjson_obj_get(binding->policy->spec, "paramKind");
-    yyjson_val *where = yyjson_obj_get(binding->spec, "paramRef");
-    if (kind == NULL || where == NULL) {
+    yyjson_val *param_ref = yyjson_obj_get(binding->spec, "paramRef");
+    if (kind == NULL || param_ref == NULL) {
         return TT_OK;
     }
     const struct tt_kind *found = tt_kinds_kind(
@@ -204,18 +204,18 @@ static int set_params(struct tt_admission *admission, const struct tt_policy_bin
         return TT_FAIL(err, TT_EINVALID, "failed to configure binding: its paramKind %s",
                        found == NULL ? "is unknown" : "contains secrets");
     }
-    struct tt_str ns = tt_json_get_str(where, "namespace");
+    struct tt_str ns = tt_json_get_str(param_ref, "namespace");
     const struct tt_object_ref ref = {.group = found->group,
                                       .resource = found->plural,
                                       .ns = !found->namespaced ? TT_STR("")
                                             : ns.len > 0       ? ns
                                                                : review->ns,
-                                      .name = tt_json_get_str(where, "name")};
+                                      .name = tt_json_get_str(param_ref, "name")};
     int r = set_object(admission, &ref, ret_value, err);
     if (r || ret_value->type != TT_CEL_NULL) {
         return r;
     }
-    *ret_skips = tt_str_eq_c(tt_json_get_str(where, "parameterNotFoundAction"), "Allow");
+    *ret_skips = tt_str_eq_c(tt_json_get_str(param_ref, "parameterNotFoundAction"), "Allow");
     return *ret_skips ? TT_OK
                       : TT_FAIL(err, TT_EINVALID,
                                 "failed to configure binding: no params found for policy binding "
@@ -228,7 +228,7 @@ static int set_variables(const struct tt_policy *policy, struct tt_evaluation *e
 {
     yyjson_val *list = yyjson_obj_get(policy->spec, "variables");
     struct tt_cel_value *items =
-        room(evaluation->arena, 2 * policy->variable_count * sizeof *items, err);
+        alloc_zeroed(evaluation->arena, 2 * policy->variable_count * sizeof *items, err);
     if (items == NULL) {
         return TT_ETOOLARGE;
     }
@@ -250,13 +250,13 @@ static int set_variables(const struct tt_policy *policy, struct tt_evaluation *e
 
 /* ---- evaluation ---- */
 
-static bool has_action(const struct tt_policy_binding *binding, const char *wanted)
+static bool has_action(const struct tt_policy_binding *binding, const char *name)
 {
     size_t i, n;
     yyjson_val *action;
     yyjson_arr_foreach(yyjson_obj_get(binding->spec, "validationActions"), i, n, action)
     {
-        if (tt_str_eq_c(tt_json_str_of(action), wanted)) {
+        if (tt_str_eq_c(tt_json_str_of(action), name)) {
             return true;
         }
     }
@@ -271,7 +271,7 @@ static int code_of(struct tt_str reason)
                                                           : TT_EINVALID;
 }
 
-static int against(struct tt_admission *admission, const struct tt_policy_binding *binding,
+static int enforce_actions(struct tt_admission *admission, const struct tt_policy_binding *binding,
                    const struct tt_review *review, int code, struct tt_str why, struct tt_err *err)
 {
     struct tt_issues *warnings = admission->reviews->warnings;
@@ -284,7 +284,7 @@ static int against(struct tt_admission *admission, const struct tt_policy_bindin
                       TT_STR_ARG(why));
     }
     return has_action(binding, "Deny")
-               ? admission_refuse(
+               ? admission_reject(
                      admission, code,
                      tt_arena_printf(admission->arena,
                                      "%.*s%s%.*s \"%.*s\" is forbidden: ValidatingAdmissionPolicy "
@@ -318,15 +318,15 @@ static struct tt_str message_of(const struct tt_policy_rule *rule,
     return tt_str_c(text != NULL ? text : "failed expression");
 }
 
-static int failed(struct tt_admission *admission, const struct tt_policy_binding *binding,
+static int handle_error(struct tt_admission *admission, const struct tt_policy_binding *binding,
                   const struct tt_review *review, const struct tt_err *why, struct tt_err *err)
 {
     return tt_str_eq_c(tt_json_get_str(binding->policy->spec, "failurePolicy"), "Ignore")
                ? TT_OK
-               : against(admission, binding, review, TT_EINVALID, tt_str_c(tt_err_cause(why)), err);
+               : enforce_actions(admission, binding, review, TT_EINVALID, tt_str_c(tt_err_cause(why)), err);
 }
 
-static int judge(struct tt_admission *admission, const struct tt_policy_binding *binding,
+static int run_validations(struct tt_admission *admission, const struct tt_policy_binding *binding,
                  const struct tt_review *review, const struct tt_evaluation *evaluation,
                  struct tt_err *err)
 {
@@ -336,15 +336,15 @@ static int judge(struct tt_admission *admission, const struct tt_policy_binding 
         const struct tt_policy_rule *rule = &policy->rules[i];
         struct tt_str expression = tt_json_get_str(rule->root, "expression");
         struct tt_err why, cause;
-        bool holds;
+        bool is_true;
         tt_err_init(&why);
         tt_err_init(&cause);
-        if (tt_evaluate_truth(evaluation, rule->expression, &holds, &why) != TT_OK) {
+        if (tt_evaluate_bool(evaluation, rule->expression, &is_true, &why) != TT_OK) {
             (void)TT_FAIL(&cause, TT_EINVALID, "expression '%.*s' resulted in error: %s",
                           TT_STR_ARG(tt_str_head(expression, 96)), tt_err_cause(&why));
-            r = failed(admission, binding, review, &cause, err);
-        } else if (!holds) {
-            r = against(admission, binding, review, code_of(tt_json_get_str(rule->root, "reason")),
+            r = handle_error(admission, binding, review, &cause, err);
+        } else if (!is_true) {
+            r = enforce_actions(admission, binding, review, code_of(tt_json_get_str(rule->root, "reason")),
                         message_of(rule, evaluation), err);
         }
     }
@@ -361,36 +361,36 @@ static int prepare(struct tt_admission *admission, const struct tt_policy_bindin
                                      .resource = TT_STR("namespaces"),
                                      .ns = TT_STR(""),
                                      .name = review->ns};
-    bool skips = false, holds = true;
+    bool skips = false, is_true = true;
     int r = set_params(admission, binding, review, &evaluation->values[TT_EXPRESSION_PARAMS],
                        &skips, err);
     if (r == TT_OK && review->ns.len > 0) {
         r = set_object(admission, &ns, &evaluation->values[TT_EXPRESSION_NAMESPACE], err);
     }
-    r = r || skips ? r : tt_conditions_hold(&binding->policy->conditions, evaluation, &holds, err);
-    *ret_applies = !skips && holds;
+    r = r || skips ? r : tt_conditions_match(&binding->policy->conditions, evaluation, &is_true, err);
+    *ret_applies = !skips && is_true;
     return r || !*ret_applies ? r : set_variables(binding->policy, evaluation, err);
 }
 
 static int apply(struct tt_admission *admission, const struct tt_policy_binding *binding,
                  const struct tt_review *review, struct tt_err *err)
 {
-    const struct tt_kind *as = NULL, *also = NULL;
+    const struct tt_kind *as = NULL, *binding_as = NULL;
     struct tt_evaluation evaluation;
     struct tt_err why;
     bool applies = false;
     int r = tt_filter_match(&binding->policy->filter, admission, review, &as, err);
-    r = r || as == NULL ? r : tt_filter_match(&binding->filter, admission, review, &also, err);
-    if (r || as == NULL || also == NULL) {
+    r = r || as == NULL ? r : tt_filter_match(&binding->filter, admission, review, &binding_as, err);
+    if (r || as == NULL || binding_as == NULL) {
         return r;
     }
     tt_err_init(&why);
     r = tt_evaluation_begin(&evaluation, admission, review, as, &why);
     r = r ? r : prepare(admission, binding, review, &evaluation, &applies, &why);
     if (r) {
-        return failed(admission, binding, review, &why, err);
+        return handle_error(admission, binding, review, &why, err);
     }
-    return applies ? judge(admission, binding, review, &evaluation, err) : TT_OK;
+    return applies ? run_validations(admission, binding, review, &evaluation, err) : TT_OK;
 }
 
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,

@@ -39,7 +39,7 @@ struct tt_policies {
     struct tt_policy_binding *last;     /* tail of bindings */
     size_t binding_count;
 };
-bool tt_policies_own(struct tt_str key); /* Reports whether the key is a policy's or a binding's. */
+bool tt_policies_is_key(struct tt_str key); /* Reports whether the key is a policy's or a binding's. */
 /* Adds one policy or binding. Call it in key order, so that policies precede their bindings. */
 int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struct tt_str key,
                      yyjson_val *root, struct tt_err *err) TT_MUST_USE;
@@ -48,7 +48,7 @@ int tt_policies_read(struct tt_policies *policies, struct tt_arena *arena, struc
 int admission_policies(struct tt_admission *admission, const struct tt_review *review,
                        struct tt_err *err) TT_MUST_USE;
 /* Checks that the user who writes a policy or binding may read the parameters that it refers to. */
-int admission_policy_rights(struct tt_admission *admission, const struct tt_object *object,
+int admission_policy_authorize(struct tt_admission *admission, const struct tt_object *object,
                             struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -2,22 +2,22 @@
 
 enum { ARENA_CHUNK = 16 << 10 };
 
-struct tt_forecast *tt_forecast_new(size_t size_max)
+struct tt_preview *tt_preview_new(size_t size_max)
 {
     struct tt_arena *arena = tt_arena_new(ARENA_CHUNK, size_max);
-    struct tt_forecast *forecast = tt_arena_alloc(arena, sizeof *forecast);
-    if (forecast == NULL) {
+    struct tt_preview *preview = tt_arena_alloc(arena, sizeof *preview);
+    if (preview == NULL) {
         tt_arena_free(arena);
         return NULL;
     }
     tt_arena_hold_secret(arena); /* a plan may contain data that only its reader may see */
-    *forecast = (struct tt_forecast){.arena = arena};
-    return forecast;
+    *preview = (struct tt_preview){.arena = arena};
+    return preview;
 }
 
-void tt_forecast_free(struct tt_forecast *forecast)
+void tt_preview_free(struct tt_preview *preview)
 {
-    if (forecast != NULL) {
-        tt_arena_free(forecast->arena);
+    if (preview != NULL) {
+        tt_arena_free(preview->arena);
     }
 }

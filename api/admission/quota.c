@@ -24,7 +24,7 @@ struct charge {
     bool is_charged;                /* the current quota was modified */
 };
 
-static void list(struct tt_buf *buf, struct tt_str name, const struct tt_quantity *amount)
+static void append_amount(struct tt_buf *buf, struct tt_str name, const struct tt_quantity *amount)
 {
     char text[TT_QUANTITY_TEXT_SIZE];
     tt_buf_c(buf, buf->len > 0 ? "," : "");
@@ -36,7 +36,7 @@ static void list(struct tt_buf *buf, struct tt_str name, const struct tt_quantit
 }
 
 /* Computes the increase in usage caused by the write. Zero or less means no charge. */
-static void taken(const struct charge *charge, struct tt_str name, struct tt_quantity *ret)
+static void usage_delta(const struct charge *charge, struct tt_str name, struct tt_quantity *ret)
 {
     struct tt_quantity before;
     tt_quota_amount(name, &charge->now, ret);
@@ -55,28 +55,28 @@ static bool charge_one(struct charge *charge, struct tt_object *quota, struct tt
     struct tt_quantity more;
     char text[TT_QUANTITY_TEXT_SIZE];
     yyjson_mut_val *status = tt_json_mut_get(quota->root, "status.used");
-    taken(charge, name, &more);
+    usage_delta(charge, name, &more);
     if (more.nano <= 0) {
         return true;
     }
     if (!tt_quantity_parse(tt_json_mut_str_of(tt_json_member(status, name)), &used) ||
         !tt_quantity_parse(hard, &limit)) {
-        list(&charge->unknown, name, NULL);
+        append_amount(&charge->unknown, name, NULL);
         return true;
     }
     struct tt_quantity sum = used;
     tt_quota_add(&sum, &more);
     if (tt_quantity_cmp(&sum, &limit) > 0) {
-        list(&charge->exceeded[0], name, &more);
-        list(&charge->exceeded[1], name, &used);
-        list(&charge->exceeded[2], name, &limit);
+        append_amount(&charge->exceeded[0], name, &more);
+        append_amount(&charge->exceeded[1], name, &used);
+        append_amount(&charge->exceeded[2], name, &limit);
         return true;
     }
     charge->is_charged = true;
     return tt_json_put_str(quota->doc, status, name, tt_str(text, tt_quantity_format(&sum, text)));
 }
 
-static int refuse(const struct charge *charge, struct tt_str quota, struct tt_err *err)
+static int reject(const struct charge *charge, struct tt_str quota, struct tt_err *err)
 {
     const char *title = admission_title(charge->object, charge->admission->arena);
     if (charge->unknown.len > 0) {
@@ -103,8 +103,8 @@ static int check_list(const struct charge *charge, yyjson_val *quota, const char
     size_t i, n;
     yyjson_arr_foreach(tt_json_get(charge->now.root, list_path), i, n, container)
     {
-        yyjson_val *stated = yyjson_obj_get(yyjson_obj_get(container, "resources"), of);
-        if (yyjson_obj_getn(stated, resource.ptr, resource.len) == NULL) {
+        yyjson_val *specified = yyjson_obj_get(yyjson_obj_get(container, "resources"), of);
+        if (yyjson_obj_getn(specified, resource.ptr, resource.len) == NULL) {
             return TT_FAIL(err, TT_EFORBIDDEN,
                            "%s is forbidden: failed quota: %.*s: must specify %s for: %.*s",
                            admission_title(charge->object, charge->admission->arena),
@@ -116,7 +116,7 @@ static int check_list(const struct charge *charge, yyjson_val *quota, const char
 }
 
 /* A quota on CPU or memory requires every container to specify that resource. */
-static int check_stated(const struct charge *charge, yyjson_val *quota, struct tt_err *err)
+static int check_specified(const struct charge *charge, yyjson_val *quota, struct tt_err *err)
 {
     static const char *const names[] = {"cpu",        "memory",          "requests.cpu",
                                         "limits.cpu", "requests.memory", "limits.memory"};
@@ -133,11 +133,11 @@ static int check_stated(const struct charge *charge, yyjson_val *quota, struct t
 
 /* Returns the quota including pending writes, because an earlier object in the same transaction may
  * have charged it. */
-static struct tt_str newest(const struct tt_admission *admission, const struct tt_item *item)
+static struct tt_str current_value(const struct tt_admission *admission, const struct tt_item *item)
 {
-    for (size_t i = 0; i < admission->also_count; i++) {
-        if (tt_str_eq(admission->also[i].key, item->key)) {
-            return admission->also[i].value.bytes;
+    for (size_t i = 0; i < admission->extra_op_count; i++) {
+        if (tt_str_eq(admission->extra_ops[i].key, item->key)) {
+            return admission->extra_ops[i].value.bytes;
         }
     }
     return item->value.bytes;
@@ -156,7 +156,7 @@ static int write_quota(struct tt_admission *admission, const struct tt_item *ite
         return r != TT_OK ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     change.value.bytes = tt_str(copy, buf.len);
-    return tt_admission_also(admission, &change, err);
+    return tt_admission_add_op(admission, &change, err);
 }
 
 static int charge_all(struct charge *charge, struct tt_object *quota, struct tt_err *err)
@@ -174,7 +174,7 @@ static int charge_all(struct charge *charge, struct tt_object *quota, struct tt_
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     return charge->unknown.len > 0 || charge->exceeded[0].len > 0
-               ? refuse(charge, tt_object_name(quota), err)
+               ? reject(charge, tt_object_name(quota), err)
                : TT_OK;
 }
 
@@ -182,9 +182,9 @@ static int charge_all(struct charge *charge, struct tt_object *quota, struct tt_
 static int read_objects(struct charge *charge, struct tt_err *err)
 {
     if (charge->now.root == NULL) {
-        charge->now.root = admission_frozen(charge->admission, charge->object->root);
+        charge->now.root = admission_freeze(charge->admission, charge->object->root);
         charge->before.root =
-            charge->old != NULL ? admission_frozen(charge->admission, charge->old->root) : NULL;
+            charge->old != NULL ? admission_freeze(charge->admission, charge->old->root) : NULL;
     }
     return charge->now.root != NULL && (charge->old == NULL || charge->before.root != NULL)
                ? TT_OK
@@ -197,20 +197,20 @@ static int charge_quota(void *ctx, const struct tt_item *item, struct tt_err *er
     struct tt_admission *admission = charge->admission;
     const struct tt_kind *kind =
         tt_kinds_kind(admission->kinds, TT_STR("v1"), TT_STR("ResourceQuota"));
-    struct tt_str text = newest(admission, item);
+    struct tt_str text = current_value(admission, item);
     yyjson_doc *doc = NULL;
     struct tt_object quota;
     int r = read_objects(charge, err);
     if (r == TT_OK) {
         r = tt_json_read(admission->arena, text, &doc, err);
     }
-    if (r != TT_OK || !tt_quota_covers(yyjson_doc_get_root(doc), &charge->now)) {
+    if (r != TT_OK || !tt_quota_matches(yyjson_doc_get_root(doc), &charge->now)) {
         return r;
     }
     bool is_new_pod = charge->old == NULL && tt_str_eq_c(charge->now.resource, "pods") &&
                       charge->now.group.len == 0;
     if (is_new_pod) {
-        r = check_stated(charge, yyjson_doc_get_root(doc), err);
+        r = check_specified(charge, yyjson_doc_get_root(doc), err);
     }
     if (r == TT_OK) {
         r = tt_object_stored(kind, admission->arena, text, 0, &quota, err);
@@ -222,11 +222,11 @@ static int charge_quota(void *ctx, const struct tt_item *item, struct tt_err *er
 }
 
 /* Reports whether an update can increase the object's usage. Most kinds are only counted. */
-static bool is_weighed(const struct tt_kind *kind)
+static bool has_variable_usage(const struct tt_kind *kind)
 {
     bool found = false;
-    for (size_t i = 0; kind->group.len == 0 && !found && tt_quota_weighed(i) != NULL; i++) {
-        found = tt_str_eq_c(kind->plural, tt_quota_weighed(i));
+    for (size_t i = 0; kind->group.len == 0 && !found && tt_quota_metered_resource(i) != NULL; i++) {
+        found = tt_str_eq_c(kind->plural, tt_quota_metered_resource(i));
     }
     return found;
 }
@@ -241,7 +241,7 @@ int tt_admit_quota(struct tt_admission *admission, const struct tt_object *objec
                             .object = object,
                             .old = old,
                             .now = {.group = kind->group, .resource = kind->plural}};
-    if (quotas.ns.len == 0 || (old != NULL && !is_weighed(kind))) {
+    if (quotas.ns.len == 0 || (old != NULL && !has_variable_usage(kind))) {
         return TT_OK;
     }
     charge.before = charge.now;

@@ -17,11 +17,11 @@
 enum {
     ARENA_CHUNK = 8 << 10,
     /* Fits two copies of the object, its patch and a response, all parsed. */
-    ARENA_MAX = 4 * TT_OBJECT_GROWN_MAX + 4 * TT_WEBHOOK_ANSWER_SIZE_MAX,
+    ARENA_MAX = 4 * TT_OBJECT_GROWN_MAX + 4 * TT_WEBHOOK_RESPONSE_SIZE_MAX,
     BODY_MAX = 3 * TT_OBJECT_GROWN_MAX,
     TIMEOUT_S_DEFAULT = 10,
     PORT_DEFAULT = 443,
-    EXPRESSION_WORK = 500000, /* steps; about 20 ms */
+    EXPRESSION_BUDGET = 500000, /* steps; about 20 ms */
     ROUNDS = 2, /* of mutating webhooks: all, then reinvocations */
 };
 
@@ -55,47 +55,47 @@ static void free_all(struct tt_webhook_call *calls)
 
 void tt_reviews_begin(struct tt_reviews *reviews, const struct tt_webhooks *webhooks)
 {
-    for (const struct tt_webhook_call *call = reviews->wanted; call != NULL; call = call->next) {
+    for (const struct tt_webhook_call *call = reviews->pending; call != NULL; call = call->next) {
         reviews->count--;
         reviews->size -= call->body.len;
     }
-    free_all(TT_TAKE(reviews->wanted));
+    free_all(TT_TAKE(reviews->pending));
     reviews->webhooks = webhooks;
-    reviews->work = EXPRESSION_WORK;
-    reviews->refusal = TT_STR("");
+    reviews->budget = EXPRESSION_BUDGET;
+    reviews->rejection = TT_STR("");
 }
 
 struct tt_webhook_call *tt_reviews_take(struct tt_reviews *reviews)
 {
-    struct tt_webhook_call *call = reviews->wanted;
+    struct tt_webhook_call *call = reviews->pending;
     if (call != NULL) {
-        reviews->wanted = TT_TAKE(call->next);
+        reviews->pending = TT_TAKE(call->next);
     }
     return call;
 }
 
-void tt_reviews_answer(struct tt_reviews *reviews, struct tt_webhook_call *call)
+void tt_reviews_complete(struct tt_reviews *reviews, struct tt_webhook_call *call)
 {
-    call->next = reviews->answered;
-    reviews->answered = call;
+    call->next = reviews->completed;
+    reviews->completed = call;
 }
 
-void tt_reviews_forget(struct tt_reviews *reviews)
+void tt_reviews_clear(struct tt_reviews *reviews)
 {
-    free_all(TT_TAKE(reviews->wanted));
-    free_all(TT_TAKE(reviews->answered));
+    free_all(TT_TAKE(reviews->pending));
+    free_all(TT_TAKE(reviews->completed));
     reviews->count = 0;
     reviews->size = 0;
 }
 
 void tt_reviews_fini(struct tt_reviews *reviews)
 {
-    tt_reviews_forget(reviews);
+    tt_reviews_clear(reviews);
 }
 
 /* ---- requests ---- */
 
-static struct tt_str keep(struct tt_arena *arena, struct tt_str text)
+static struct tt_str copy_str(struct tt_arena *arena, struct tt_str text)
 {
     char *copy = tt_arena_strndup(arena, text.len > 0 ? text.ptr : "", text.len);
     return copy != NULL ? tt_str(copy, text.len) : TT_STR_NONE;
@@ -110,22 +110,22 @@ static struct tt_str decode_bundle(struct tt_arena *arena, struct tt_str encoded
     }
     char *pem = tt_arena_alloc(arena, encoded.len);
     ptrdiff_t size = pem != NULL ? tt_base64_decode(encoded, pem, encoded.len) : -1;
-    return size > 0 ? tt_str(pem, (size_t)size) : keep(arena, encoded);
+    return size > 0 ? tt_str(pem, (size_t)size) : copy_str(arena, encoded);
 }
 
-bool tt_webhook_call_to(struct tt_webhook_call *call, yyjson_val *client)
+bool tt_webhook_call_set_endpoint(struct tt_webhook_call *call, yyjson_val *client)
 {
     struct tt_arena *arena = call->arena;
-    call->place = (struct tt_webhook_place){
-        .url = keep(arena, tt_json_get_str(client, "url")),
-        .ns = keep(arena, tt_json_get_str(client, "service.namespace")),
-        .service = keep(arena, tt_json_get_str(client, "service.name")),
+    call->endpoint = (struct tt_webhook_endpoint){
+        .url = copy_str(arena, tt_json_get_str(client, "url")),
+        .ns = copy_str(arena, tt_json_get_str(client, "service.namespace")),
+        .service = copy_str(arena, tt_json_get_str(client, "service.name")),
         .port = (uint16_t)tt_json_get_i64(client, "service.port", PORT_DEFAULT),
-        .path = keep(arena, tt_json_get_str(client, "service.path")),
+        .path = copy_str(arena, tt_json_get_str(client, "service.path")),
         .ca_pem = decode_bundle(arena, tt_json_get_str(client, "caBundle"))};
-    return call->place.url.ptr != NULL && call->place.ns.ptr != NULL &&
-           call->place.service.ptr != NULL && call->place.path.ptr != NULL &&
-           call->place.ca_pem.ptr != NULL;
+    return call->endpoint.url.ptr != NULL && call->endpoint.ns.ptr != NULL &&
+           call->endpoint.service.ptr != NULL && call->endpoint.path.ptr != NULL &&
+           call->endpoint.ca_pem.ptr != NULL;
 }
 
 static int no_memory(struct tt_err *err)
@@ -133,41 +133,41 @@ static int no_memory(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to send to admission webhooks");
 }
 
-int tt_reviews_want(struct tt_reviews *reviews, const struct tt_webhook_call *like,
-                    const struct tt_webhook_wanted *wanted, struct tt_err *err)
+int tt_reviews_enqueue(struct tt_reviews *reviews, const struct tt_webhook_call *probe,
+                    const struct tt_webhook_options *options, struct tt_err *err)
 {
-    if (reviews->count == TT_REVIEW_QUESTIONS_MAX ||
-        reviews->size + like->body.len > TT_REVIEW_SIZE_MAX) {
+    if (reviews->count == TT_REVIEW_CALLS_MAX ||
+        reviews->size + probe->body.len > TT_REVIEW_SIZE_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "webhook calls exceed the count or size limit");
     }
     struct tt_webhook_call *call = tt_webhook_call_new();
-    if (wanted->is_secret) {
+    if (options->is_secret) {
         tt_arena_hold_secret(call->arena);
     }
-    call->body = keep(call->arena, like->body);
-    call->uid_end = like->uid_end;
-    call->version = like->version;
-    call->asked = like->asked;
-    call->timeout_ms = 1000 * wanted->timeout_s;
-    if (call->body.ptr == NULL || !tt_webhook_call_to(call, wanted->client)) {
+    call->body = copy_str(call->arena, probe->body);
+    call->uid_end = probe->uid_end;
+    call->version = probe->version;
+    call->webhook_id = probe->webhook_id;
+    call->timeout_ms = 1000 * options->timeout_s;
+    if (call->body.ptr == NULL || !tt_webhook_call_set_endpoint(call, options->client)) {
         tt_webhook_call_free(call);
         return no_memory(err);
     }
-    call->next = reviews->wanted;
-    reviews->wanted = call;
+    call->next = reviews->pending;
+    reviews->pending = call;
     reviews->count++;
     reviews->size += call->body.len;
     return TT_FAIL(err, TT_EPENDING, "waiting for webhook \"%.*s\"",
-                   TT_STR_ARG(wanted->name));
+                   TT_STR_ARG(options->name));
 }
 
 const struct tt_webhook_call *tt_reviews_find(const struct tt_reviews *reviews,
-                                              const struct tt_webhook_call *like)
+                                              const struct tt_webhook_call *probe)
 {
-    struct tt_str asked = tt_str_skip(like->body, like->uid_end);
-    const struct tt_webhook_call *call = reviews->answered;
-    while (call != NULL && (call->asked != like->asked || call->code == TT_EBUSY ||
-                            !tt_str_eq(tt_str_skip(call->body, call->uid_end), asked))) {
+    struct tt_str body = tt_str_skip(probe->body, probe->uid_end);
+    const struct tt_webhook_call *call = reviews->completed;
+    while (call != NULL && (call->webhook_id != probe->webhook_id || call->code == TT_EBUSY ||
+                            !tt_str_eq(tt_str_skip(call->body, call->uid_end), body))) {
         call = call->next;
     }
     return call;
@@ -189,13 +189,13 @@ static void warn(struct tt_reviews *reviews, yyjson_val *warnings)
     }
 }
 
-static int failed(struct tt_admission *admission, const struct tt_webhook *webhook, const char *why,
+static int call_failed(struct tt_admission *admission, const struct tt_webhook *webhook, const char *why,
                   struct tt_err *err)
 {
     if (webhook->is_optional) {
         return TT_OK;
     }
-    return admission_refuse(
+    return admission_reject(
         admission, TT_EINTERNAL,
         tt_arena_printf(admission->arena,
                         "Internal error occurred: failed calling webhook \"%.*s\": %s",
@@ -204,59 +204,59 @@ static int failed(struct tt_admission *admission, const struct tt_webhook *webho
 }
 
 static int denied(struct tt_admission *admission, const struct tt_webhook *webhook,
-                  const struct review_answer *answer, struct tt_err *err)
+                  const struct review_response *response, struct tt_err *err)
 {
-    struct tt_str why = answer->message.len > 0 ? answer->message : answer->reason;
+    struct tt_str why = response->message.len > 0 ? response->message : response->reason;
     const char *text = tt_arena_printf(
         admission->arena, "admission webhook \"%.*s\" denied the request%s%.*s",
         TT_STR_ARG(webhook->name), why.len > 0 ? ": " : " without explanation", TT_STR_ARG(why));
-    return admission_refuse(admission, answer->code, text, err);
+    return admission_reject(admission, response->code, text, err);
 }
 
 /* Applies a webhook's verdict. Sets *ret_patch to "" if the object is unchanged. */
-static int judge(struct tt_admission *admission, const struct review_question *question,
+static int handle_response(struct tt_admission *admission, const struct review_request *request,
                  const struct tt_webhook_call *call, struct tt_str *ret_patch, struct tt_err *err)
 {
-    struct review_answer answer;
+    struct review_response response;
     *ret_patch = TT_STR("");
     if (call->code != TT_OK) {
-        return failed(admission, question->webhook, call->message, err);
+        return call_failed(admission, request->webhook, call->message, err);
     }
-    review_read(admission->arena, call, &answer);
-    if (answer.problem != NULL) {
-        return failed(admission, question->webhook, answer.problem, err);
+    review_read(admission->arena, call, &response);
+    if (response.problem != NULL) {
+        return call_failed(admission, request->webhook, response.problem, err);
     }
-    warn(admission->reviews, answer.warnings);
-    if (!answer.is_allowed) {
-        return denied(admission, question->webhook, &answer, err);
+    warn(admission->reviews, response.warnings);
+    if (!response.is_allowed) {
+        return denied(admission, request->webhook, &response, err);
     }
-    *ret_patch = question->webhook->is_mutating ? answer.patch : TT_STR("");
+    *ret_patch = request->webhook->is_mutating ? response.patch : TT_STR("");
     return TT_OK;
 }
 
 /* Applies the webhook's response to this request, or records a pending call if there is none. */
-static int consult(struct tt_admission *admission, const struct review_question *question,
+static int consult(struct tt_admission *admission, const struct review_request *request,
                    struct tt_str *ret_patch, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
-    struct tt_webhook_call like = {.asked = question->webhook->id};
+    struct tt_webhook_call probe = {.webhook_id = request->webhook->id};
     tt_buf_init(&body, BODY_MAX);
-    like.version = review_write(&body, question, admission, &like.uid_end);
+    probe.version = review_write(&body, request, admission, &probe.uid_end);
     if (!tt_buf_ok(&body)) {
         return no_memory(err);
     }
-    like.body = tt_buf_view(&body);
-    const struct tt_webhook_call *call = tt_reviews_find(admission->reviews, &like);
+    probe.body = tt_buf_view(&body);
+    const struct tt_webhook_call *call = tt_reviews_find(admission->reviews, &probe);
     if (call != NULL) {
-        return judge(admission, question, call, ret_patch, err);
+        return handle_response(admission, request, call, ret_patch, err);
     }
-    yyjson_val *root = question->webhook->root;
-    const struct tt_webhook_wanted wanted = {
+    yyjson_val *root = request->webhook->root;
+    const struct tt_webhook_options options = {
         .client = yyjson_obj_get(root, "clientConfig"),
-        .name = question->webhook->name,
+        .name = request->webhook->name,
         .timeout_s = (uint32_t)tt_json_get_i64(root, "timeoutSeconds", TIMEOUT_S_DEFAULT),
-        .is_secret = tt_kind_is_sealed(question->review->kind)};
-    return tt_reviews_want(admission->reviews, &like, &wanted, err);
+        .is_secret = tt_kind_is_sealed(request->review->kind)};
+    return tt_reviews_enqueue(admission->reviews, &probe, &options, err);
 }
 
 /* ---- mutation ---- */
@@ -279,7 +279,7 @@ static int patch_object(struct tt_object *object, const struct tt_review *review
     struct tt_issues ignored; /* unknown fields are pruned, as in Kubernetes */
     yyjson_mut_val *root = object->root;
     tt_issues_init(&ignored, object->arena);
-    int r = tt_json_parse(object->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &patch, err);
+    int r = tt_json_parse(object->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &patch, err);
     if (r == TT_OK) {
         r = tt_json_patch(object->doc, root, yyjson_mut_doc_get_root(patch), &root, err);
     }
@@ -302,12 +302,12 @@ static int mutate_with(struct tt_admission *admission, const struct tt_webhook *
 {
     struct tt_str patch = TT_STR("");
     struct tt_err why;
-    struct review_question question = {.webhook = webhook, .review = review};
+    struct review_request request = {.webhook = webhook, .review = review};
     review->doc = object->doc;
     review->object = object->root;
-    int r = tt_webhook_match(webhook, admission, review, &question.as, err);
-    if (r == TT_OK && question.as != NULL) {
-        r = consult(admission, &question, &patch, err);
+    int r = tt_webhook_match(webhook, admission, review, &request.as, err);
+    if (r == TT_OK && request.as != NULL) {
+        r = consult(admission, &request, &patch, err);
     }
     tt_err_init(&why);
     if (r || patch.len == 0) {
@@ -320,7 +320,7 @@ static int mutate_with(struct tt_admission *admission, const struct tt_webhook *
         return TT_OK;
     }
     /* The object may be partially patched, so fail even if the webhook is optional. */
-    return admission_refuse(
+    return admission_reject(
         admission, TT_EINTERNAL,
         tt_arena_printf(admission->arena,
                         "Internal error occurred: the patch of webhook \"%.*s\" cannot be "
@@ -345,8 +345,8 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
     int r = seen != NULL ? TT_OK : no_memory(err);
     for (size_t k = 0; r == TT_OK && k < ROUNDS * count; k++) {
         const struct tt_webhook *webhook = &webhooks->items[k % count];
-        bool is_again = k >= count;
-        if (!is_again || (webhook->is_asked_again && seen[k % count] != changes)) {
+        bool is_reinvocation = k >= count;
+        if (!is_reinvocation || (webhook->allows_reinvocation && seen[k % count] != changes)) {
             r = mutate_with(admission, webhook, review, object, &changes, err);
             seen[k % count] = changes;
         }
@@ -357,22 +357,22 @@ int tt_review_mutate(struct tt_admission *admission, struct tt_review *review,
 
 /* ---- validation ---- */
 
-static int ask_one(struct tt_admission *admission, const struct tt_webhook *webhook,
+static int consult_one(struct tt_admission *admission, const struct tt_webhook *webhook,
                    const struct tt_review *review, struct tt_err *err)
 {
     struct tt_str patch = TT_STR("");
-    struct review_question question = {.webhook = webhook, .review = review};
-    int r = tt_webhook_match(webhook, admission, review, &question.as, err);
-    if (r == TT_OK && question.as != NULL) {
-        r = consult(admission, &question, &patch, err);
+    struct review_request request = {.webhook = webhook, .review = review};
+    int r = tt_webhook_match(webhook, admission, review, &request.as, err);
+    if (r == TT_OK && request.as != NULL) {
+        r = consult(admission, &request, &patch, err);
     }
     return r || patch.len == 0
                ? r
-               : failed(admission, webhook, "it returned a patch, but this request cannot be mutated", err);
+               : call_failed(admission, webhook, "it returned a patch, but this request cannot be mutated", err);
 }
 
 /* Records all calls before waiting for any of them. A known rejection is returned immediately. */
-static int ask_all(struct tt_admission *admission, const struct tt_review *review, bool is_mutating,
+static int consult_all(struct tt_admission *admission, const struct tt_review *review, bool is_mutating,
                    struct tt_err *err)
 {
     const struct tt_webhooks *webhooks = admission->reviews->webhooks;
@@ -380,7 +380,7 @@ static int ask_all(struct tt_admission *admission, const struct tt_review *revie
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < webhooks->count; i++) {
         if (webhooks->items[i].is_mutating == is_mutating) {
-            r = ask_one(admission, &webhooks->items[i], review, err);
+            r = consult_one(admission, &webhooks->items[i], review, err);
         }
         is_pending |= r == TT_EPENDING;
         r = r == TT_EPENDING ? TT_OK : r;
@@ -396,15 +396,15 @@ int tt_review_validate(struct tt_admission *admission, const struct tt_review *r
         return TT_OK;
     }
     int r = admission_policies(admission, review, err); /* first, because they need no call */
-    return r ? r : ask_all(admission, review, false, err);
+    return r ? r : consult_all(admission, review, false, err);
 }
 
-int tt_review_act(struct tt_admission *admission, struct tt_review *review, struct tt_err *err)
+int tt_review_readonly(struct tt_admission *admission, struct tt_review *review, struct tt_err *err)
 {
     if (admission->reviews == NULL) {
         return TT_OK;
     }
-    int r = ask_all(admission, review, true, err);
+    int r = consult_all(admission, review, true, err);
     r = r ? r : admission_policies(admission, review, err);
-    return r ? r : ask_all(admission, review, false, err);
+    return r ? r : consult_all(admission, review, false, err);
 }

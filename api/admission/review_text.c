@@ -92,24 +92,24 @@ static void write_user(struct tt_json_writer *w, const struct tt_subject *subjec
 
 /* Writes the object in the requested version. Versions differ only in apiVersion. */
 static void write_object(struct tt_json_writer *w, const char *key, yyjson_mut_val *object,
-                         const struct review_question *question)
+                         const struct review_request *request)
 {
-    bool is_other = question->as != question->review->kind && question->review->body_kind.len == 0;
+    bool is_other = request->as != request->review->kind && request->review->body_kind.len == 0;
     yyjson_mut_val *version = is_other ? yyjson_mut_obj_get(object, "apiVersion") : NULL;
     if (object == NULL) {
         tt_json_c(w, key, NULL);
         return;
     }
     tt_json_raw(w, key, TT_STR(""));
-    yyjson_mut_val kept = {0};
+    yyjson_mut_val saved = {0};
     if (version != NULL) {
-        struct tt_str wanted = question->as->api_version;
-        kept = *version;
-        (void)yyjson_mut_set_strn(version, wanted.ptr, wanted.len); /* the value exists in the object */
+        struct tt_str api_version = request->as->api_version;
+        saved = *version;
+        (void)yyjson_mut_set_strn(version, api_version.ptr, api_version.len); /* the value exists in the object */
     }
     tt_json_mut_write(w->buf, object);
     if (version != NULL) {
-        *version = kept;
+        *version = saved;
     }
 }
 
@@ -129,12 +129,12 @@ static void write_options(struct tt_json_writer *w, const struct tt_review *revi
 }
 
 /* Writes the request's attributes, except for its objects. */
-static void write_about(struct tt_json_writer *w, const struct review_question *question,
+static void write_attributes(struct tt_json_writer *w, const struct review_request *request,
                         const struct tt_admission *admission)
 {
-    const struct tt_review *review = question->review;
-    write_kind(w, "kind", review, question->as);
-    write_resource(w, "resource", question->as);
+    const struct tt_review *review = request->review;
+    write_kind(w, "kind", review, request->as);
+    write_resource(w, "resource", request->as);
     write_kind(w, "requestKind", review, review->kind);
     write_resource(w, "requestResource", review->kind);
     if (review->subresource.len > 0) {
@@ -149,20 +149,20 @@ static void write_about(struct tt_json_writer *w, const struct review_question *
     write_options(w, review);
 }
 
-void review_write_about(struct tt_buf *buf, const struct review_question *question,
+void review_write_attributes(struct tt_buf *buf, const struct review_request *request,
                         const struct tt_admission *admission)
 {
     struct tt_json_writer w;
     tt_json_begin(&w, buf);
     tt_json_object(&w, NULL);
-    write_about(&w, question, admission);
+    write_attributes(&w, request, admission);
     tt_json_object_end(&w);
 }
 
-const char *review_write(struct tt_buf *buf, const struct review_question *question,
+const char *review_write(struct tt_buf *buf, const struct review_request *request,
                          const struct tt_admission *admission, size_t *ret_uid_end)
 {
-    const char *version = version_of(question->webhook);
+    const char *version = version_of(request->webhook);
     struct tt_json_writer w;
     char uid[TT_UUID_TEXT_SIZE];
     tt_uuid_v4(uid);
@@ -173,9 +173,9 @@ const char *review_write(struct tt_buf *buf, const struct review_question *quest
     tt_json_object(&w, "request");
     tt_json_c(&w, "uid", uid);
     *ret_uid_end = buf->len;
-    write_about(&w, question, admission);
-    write_object(&w, "object", question->review->object, question);
-    write_object(&w, "oldObject", question->review->old, question);
+    write_attributes(&w, request, admission);
+    write_object(&w, "object", request->review->object, request);
+    write_object(&w, "oldObject", request->review->old, request);
     tt_json_object_end(&w);
     tt_json_object_end(&w);
     return version;
@@ -198,7 +198,7 @@ static int code_of(int64_t status)
 }
 
 static void read_patch(struct tt_arena *arena, yyjson_val *response, bool is_v1,
-                       struct review_answer *answer)
+                       struct review_response *result)
 {
     struct tt_str encoded = tt_json_get_str(response, "patch");
     struct tt_str type = tt_json_get_str(response, "patchType");
@@ -208,11 +208,11 @@ static void read_patch(struct tt_arena *arena, yyjson_val *response, bool is_v1,
     char *patch = tt_arena_alloc(arena, encoded.len);
     ptrdiff_t size = patch != NULL ? tt_base64_decode(encoded, patch, encoded.len) : -1;
     if (size < 0) {
-        answer->problem = "webhook returned response.patch which is not base64";
+        result->problem = "webhook returned response.patch which is not base64";
     } else if (!tt_str_eq_c(type, "JSONPatch") && (is_v1 || type.len > 0)) {
-        answer->problem = "webhook returned response.patch but not response.patchType JSONPatch";
+        result->problem = "webhook returned response.patch but not response.patchType JSONPatch";
     } else {
-        answer->patch = tt_str(patch, (size_t)size);
+        result->patch = tt_str(patch, (size_t)size);
     }
 }
 
@@ -238,24 +238,24 @@ static const char *check_envelope(const struct tt_webhook_call *call, yyjson_val
 }
 
 void review_read(struct tt_arena *arena, const struct tt_webhook_call *call,
-                 struct review_answer *ret_answer)
+                 struct review_response *ret_response)
 {
     yyjson_doc *doc = NULL;
-    if (tt_json_read(arena, call->answer, &doc, NULL) != TT_OK) {
-        *ret_answer =
-            (struct review_answer){.problem = "webhook response is not valid JSON"};
+    if (tt_json_read(arena, call->response, &doc, NULL) != TT_OK) {
+        *ret_response =
+            (struct review_response){.problem = "webhook response is not valid JSON"};
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc), *response = yyjson_obj_get(root, "response");
     bool is_v1 = strcmp(call->version, V1) == 0;
-    struct review_answer answer = {.problem = check_envelope(call, root, is_v1)};
-    answer.is_allowed = yyjson_is_true(yyjson_obj_get(response, "allowed"));
-    answer.message = tt_json_get_str(response, "status.message");
-    answer.reason = tt_json_get_str(response, "status.reason");
-    answer.code = code_of(tt_json_get_i64(response, "status.code", 0));
-    answer.warnings = yyjson_obj_get(response, "warnings");
-    if (answer.problem == NULL) {
-        read_patch(arena, response, is_v1, &answer);
+    struct review_response result = {.problem = check_envelope(call, root, is_v1)};
+    result.is_allowed = yyjson_is_true(yyjson_obj_get(response, "allowed"));
+    result.message = tt_json_get_str(response, "status.message");
+    result.reason = tt_json_get_str(response, "status.reason");
+    result.code = code_of(tt_json_get_i64(response, "status.code", 0));
+    result.warnings = yyjson_obj_get(response, "warnings");
+    if (result.problem == NULL) {
+        read_patch(arena, response, is_v1, &result);
     }
-    *ret_answer = answer;
+    *ret_response = result;
 }

@@ -9,21 +9,21 @@
 
 #include "api/admission/review.h"
 
-struct review_question {
+struct review_request {
     const struct tt_webhook *webhook; /* NULL for review_write_attributes */
     const struct tt_review *review;
     const struct tt_kind *as;         /* version in which the object is presented */
 };
 /* Appends the AdmissionReview body, including the admission's user. Sets *ret_uid_end to the offset
  * after the uid, which differs on every call. Returns the apiVersion used, a static string. */
-const char *review_write(struct tt_buf *buf, const struct review_question *question,
+const char *review_write(struct tt_buf *buf, const struct review_request *request,
                          const struct tt_admission *admission, size_t *ret_uid_end);
 
 /* Appends the value of the CEL variable `request`: the request without its uid and objects. */
-void review_write_about(struct tt_buf *buf, const struct review_question *question,
+void review_write_attributes(struct tt_buf *buf, const struct review_request *request,
                         const struct tt_admission *admission);
 
-struct review_answer {
+struct review_response {
     const char *problem;           /* why the response is invalid; NULL if valid */
     bool is_allowed;
     int code;                      /* TT_E* code of a denial */
@@ -33,6 +33,6 @@ struct review_answer {
 };
 /* Decodes the response of a call that completed with TT_OK. */
 void review_read(struct tt_arena *arena, const struct tt_webhook_call *call,
-                 struct review_answer *ret_answer);
+                 struct review_response *ret_response);
 
 #endif

@@ -15,14 +15,14 @@
 
 enum { SEALED_SIZE_MAX = 2 << 20 };
 
-static bool lies_open(struct tt_str kind)
+static bool is_plaintext_kind(struct tt_str kind)
 {
     size_t i = 0;
     while (i < TT_PLACED_COUNT && !tt_str_eq_c(kind, tt_placed[i].kind)) {
         i++;
     }
     return i < TT_PLACED_COUNT &&
-           !tt_behaviour_of(tt_str_c(tt_placed[i].group), tt_str_c(tt_placed[i].plural))->is_sealed;
+           !tt_strategy_of(tt_str_c(tt_placed[i].group), tt_str_c(tt_placed[i].plural))->is_encrypted;
 }
 
 /* Reports whether a Delivery carries an object that is encrypted at rest. Most carry ConfigMaps,
@@ -31,7 +31,7 @@ static bool lies_open(struct tt_str kind)
 static bool carries_secrets(struct tt_str text)
 {
     const struct tt_str word = TT_STR("\"kind\":\"");
-    size_t open = 0;
+    size_t plain_count = 0;
     ptrdiff_t at;
     while ((at = tt_str_find_str(text, word)) >= 0) {
         struct tt_str kind;
@@ -39,13 +39,13 @@ static bool carries_secrets(struct tt_str text)
         if (!tt_str_cut(&text, '"', &kind)) {
             return true;
         }
-        bool is_itself = tt_str_eq_c(kind, "Delivery");
-        if (!is_itself && !lies_open(kind)) {
+        bool is_delivery = tt_str_eq_c(kind, "Delivery");
+        if (!is_delivery && !is_plaintext_kind(kind)) {
             return true;
         }
-        open += !is_itself;
+        plain_count += !is_delivery;
     }
-    return open == 0;
+    return plain_count == 0;
 }
 
 static bool is_secret(struct tt_str key, struct tt_str text)
@@ -54,14 +54,14 @@ static bool is_secret(struct tt_str key, struct tt_str text)
     if (!tt_key_parse(key, &ref)) {
         return false;
     }
-    const struct tt_behaviour *behaviour = tt_behaviour_of(ref.group, ref.resource);
-    return behaviour->is_sealed &&
-           (behaviour->sites != TT_SITE_DELIVERIES || carries_secrets(text));
+    const struct tt_strategy *strategy = tt_strategy_of(ref.group, ref.resource);
+    return strategy->is_encrypted &&
+           (strategy->sites != TT_SITE_DELIVERIES || carries_secrets(text));
 }
 
 bool tt_kind_is_sealed(const struct tt_kind *kind)
 {
-    return tt_kind_behaviour(kind)->is_sealed;
+    return tt_kind_strategy(kind)->is_encrypted;
 }
 
 static int to_arena(struct tt_arena *arena, const struct tt_buf *buf, struct tt_str *ret_text,
@@ -167,7 +167,7 @@ static int ring_unseal(const struct tt_sealer *sealer, struct tt_str aad,
     return TT_OK;
 }
 
-void tt_sealer_over_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring)
+void tt_sealer_from_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring)
 {
     *ret_sealer = (struct tt_sealer){.seal = ring_seal, .unseal = ring_unseal, .ctx = ring};
 }

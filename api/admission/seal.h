@@ -27,7 +27,7 @@ struct tt_sealer {
 /* Initializes a sealer backed by a key ring (lib/tls/seal.h). Retains the ring, which must already
  * be set up. */
 struct tt_seal_ring;
-void tt_sealer_over_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring);
+void tt_sealer_from_ring(struct tt_sealer *ret_sealer, struct tt_seal_ring *ring);
 
 /* Returns the JSON text of a stored object: the item's own bytes, or a decrypted copy in the arena,
  * which is then marked as holding a secret. If `sealer` is NULL, encrypted values fail with

@@ -6,7 +6,7 @@
 #include "base/intmath.h"
 #include "model/object/keys.h"
 
-static bool is_over(yyjson_val *object, uint64_t wall_ms)
+static bool is_expired(yyjson_val *object, uint64_t wall_ms)
 {
     uint64_t end_ms = 0;
     struct tt_str text = tt_json_get_str(object, "metadata.deletionTimestamp");
@@ -43,7 +43,7 @@ int tt_token_find(const struct tt_token_source *source, const char *resource, st
         return r;
     }
     yyjson_val *object = yyjson_doc_get_root(doc);
-    *ret_object = is_over(object, source->wall_ms) ? NULL : object;
+    *ret_object = is_expired(object, source->wall_ms) ? NULL : object;
     return TT_OK;
 }
 

@@ -11,23 +11,23 @@ enum {
     PER_OBJECT_MAX = 1 << 16,              /* webhooks; more cannot fit in one object */
 };
 
-struct reading {
+struct loader {
     struct tt_webhooks *webhooks; /* borrowed; receives the result */
     size_t capacity;              /* of webhooks->items */
 };
 
-static int read_webhook(struct reading *reading, const struct tt_item *item, yyjson_val *root,
+static int read_webhook(struct loader *loader, const struct tt_item *item, yyjson_val *root,
                         size_t index, struct tt_err *err)
 {
-    struct tt_webhooks *webhooks = reading->webhooks;
-    TT_ASSERT(webhooks->count < reading->capacity && index < PER_OBJECT_MAX);
+    struct tt_webhooks *webhooks = loader->webhooks;
+    TT_ASSERT(webhooks->count < loader->capacity && index < PER_OBJECT_MAX);
     struct tt_webhook *webhook = &webhooks->items[webhooks->count++];
     *webhook = (struct tt_webhook){
         .name = tt_json_get_str(root, "name"),
         .id = item->mod_revision * PER_OBJECT_MAX + index,
         .root = root,
         .is_mutating = tt_str_starts(item->key, TT_STR(TT_WEBHOOKS_PREFIX "mutating")),
-        .is_asked_again = tt_str_eq_c(tt_json_get_str(root, "reinvocationPolicy"), "IfNeeded"),
+        .allows_reinvocation = tt_str_eq_c(tt_json_get_str(root, "reinvocationPolicy"), "IfNeeded"),
         .is_optional = tt_str_eq_c(tt_json_get_str(root, "failurePolicy"), "Ignore")};
     int r = tt_filter_read(webhooks->arena, root, "rules", &webhook->filter, err);
     return r ? r
@@ -35,49 +35,49 @@ static int read_webhook(struct reading *reading, const struct tt_item *item, yyj
                                   TT_EXPRESSION_OF_WEBHOOK, &webhook->conditions, err);
 }
 
-static bool grow(struct reading *reading, size_t count)
+static bool grow(struct loader *loader, size_t count)
 {
-    struct tt_webhooks *webhooks = reading->webhooks;
-    size_t wanted = webhooks->count + count;
-    if (wanted <= reading->capacity) {
+    struct tt_webhooks *webhooks = loader->webhooks;
+    size_t needed = webhooks->count + count;
+    if (needed <= loader->capacity) {
         return true;
     }
     struct tt_webhook *items =
-        tt_arena_alloc(webhooks->arena, 2 * wanted * sizeof *webhooks->items);
+        tt_arena_alloc(webhooks->arena, 2 * needed * sizeof *webhooks->items);
     if (items != NULL && webhooks->count > 0) {
         memcpy(items, webhooks->items, webhooks->count * sizeof *items);
     }
     webhooks->items = items;
-    reading->capacity = 2 * wanted;
+    loader->capacity = 2 * needed;
     return items != NULL;
 }
 
-static int read_item(struct reading *reading, const struct tt_item *item, struct tt_err *err)
+static int read_item(struct loader *loader, const struct tt_item *item, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
     size_t i, n;
     yyjson_val *root;
-    int r = tt_json_read(reading->webhooks->arena, item->value.bytes, &doc, err);
+    int r = tt_json_read(loader->webhooks->arena, item->value.bytes, &doc, err);
     if (r != TT_OK) {
         return r;
     }
-    if (tt_policies_own(item->key)) {
-        return tt_policies_read(&reading->webhooks->policies, reading->webhooks->arena, item->key,
+    if (tt_policies_is_key(item->key)) {
+        return tt_policies_read(&loader->webhooks->policies, loader->webhooks->arena, item->key,
                                 yyjson_doc_get_root(doc), err);
     }
     yyjson_val *list = yyjson_obj_get(yyjson_doc_get_root(doc), "webhooks");
-    if (list != NULL && !grow(reading, yyjson_arr_size(list))) {
+    if (list != NULL && !grow(loader, yyjson_arr_size(list))) {
         return TT_FAIL(err, TT_ETOOLARGE, "too many webhooks");
     }
     yyjson_arr_foreach(list, i, n, root)
     {
-        r = r ? r : read_webhook(reading, item, root, i, err);
+        r = r ? r : read_webhook(loader, item, root, i, err);
     }
     return r;
 }
 
 /* Loads all configurations except the one with the key `skip_key`, which may be "". */
-static int read_all(struct reading *reading, struct tt_version *version, struct tt_str but,
+static int read_all(struct loader *loader, struct tt_version *version, struct tt_str skip_key,
                     struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf end;
@@ -87,12 +87,12 @@ static int read_all(struct reading *reading, struct tt_version *version, struct 
     tt_key_prefix_end(TT_STR(TT_WEBHOOKS_PREFIX), &end);
     int r = tt_scan_new(version, TT_STR(TT_WEBHOOKS_PREFIX), tt_buf_view(&end), 0, &scan, err);
     while (r == TT_OK && (item = tt_scan_next(scan)) != NULL) {
-        r = tt_str_eq(item->key, but) ? TT_OK : read_item(reading, item, err);
+        r = tt_str_eq(item->key, skip_key) ? TT_OK : read_item(loader, item, err);
     }
     return r;
 }
 
-int tt_webhooks_follow(struct tt_webhooks *webhooks, struct tt_version *version, struct tt_err *err)
+int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version, struct tt_err *err)
 {
     uint64_t changed_at = tt_version_marked(version, TT_MARK_WEBHOOKS);
     if (webhooks->arena != NULL && webhooks->changed_at == changed_at) {
@@ -101,8 +101,8 @@ int tt_webhooks_follow(struct tt_webhooks *webhooks, struct tt_version *version,
     tt_webhooks_fini(webhooks);
     webhooks->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     webhooks->changed_at = changed_at;
-    struct reading reading = {.webhooks = webhooks};
-    int r = read_all(&reading, version, TT_STR(""), err);
+    struct loader loader = {.webhooks = webhooks};
+    int r = read_all(&loader, version, TT_STR(""), err);
     if (r) {
         tt_webhooks_fini(webhooks);
         return TT_WRAP(err, r, "load admission webhooks");
@@ -122,21 +122,21 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
 {
     struct tt_evaluation evaluation;
     struct tt_err why;
-    bool holds = true;
+    bool matches = true;
     int r = tt_filter_match(&webhook->filter, admission, review, ret_as, err);
     if (r || *ret_as == NULL || webhook->conditions.count == 0) {
         return r;
     }
     tt_err_init(&why);
     r = tt_evaluation_begin(&evaluation, admission, review, *ret_as, &why);
-    r = r ? r : tt_conditions_hold(&webhook->conditions, &evaluation, &holds, &why);
-    if (r == TT_OK && holds) {
+    r = r ? r : tt_conditions_match(&webhook->conditions, &evaluation, &matches, &why);
+    if (r == TT_OK && matches) {
         return TT_OK;
     }
     *ret_as = NULL;
     return r == TT_OK || webhook->is_optional
                ? TT_OK
-               : admission_refuse(admission, TT_EFORBIDDEN,
+               : admission_reject(admission, TT_EFORBIDDEN,
                                   tt_arena_printf(admission->arena,
                                                   "cannot evaluate the matchConditions of webhook \"%.*s\": %s",
                                                   TT_STR_ARG(webhook->name), tt_err_cause(&why)),
@@ -144,7 +144,7 @@ int tt_webhook_match(const struct tt_webhook *webhook, struct tt_admission *admi
 }
 
 /* Loads the object as it will be stored, together with the other configurations. */
-static int try_with(struct reading *reading, struct tt_version *version,
+static int try_load(struct loader *loader, struct tt_version *version,
                     const struct tt_object *object, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR(TT_REVIEW_GROUP),
@@ -162,10 +162,10 @@ static int try_with(struct reading *reading, struct tt_version *version,
     }
     /* Errors in other configurations must not block repairs, but the memory limit applies to
      * all. */
-    r = read_all(reading, version, tt_buf_view(&key), NULL);
+    r = read_all(loader, version, tt_buf_view(&key), NULL);
     const struct tt_item item = {.key = tt_buf_view(&key), .value = {.bytes = tt_buf_view(&text)}};
     return r == TT_ETOOLARGE ? TT_FAIL(err, r, "the configurations together exceed the memory limit")
-                             : read_item(reading, &item, err);
+                             : read_item(loader, &item, err);
 }
 
 /* Every write waits until all configurations are loaded, so a stored one that fails to load would
@@ -174,10 +174,10 @@ int admission_webhooks_try(const struct tt_admission *admission, const struct tt
                            struct tt_err *err)
 {
     struct tt_webhooks webhooks = {.arena = tt_arena_new(ARENA_CHUNK, ARENA_TRY_MAX)};
-    struct reading reading = {.webhooks = &webhooks};
+    struct loader loader = {.webhooks = &webhooks};
     struct tt_err why;
     tt_err_init(&why);
-    int r = try_with(&reading, admission->version, object, &why);
+    int r = try_load(&loader, admission->version, object, &why);
     tt_webhooks_fini(&webhooks);
     return r ? TT_FAIL(err, TT_EFORBIDDEN, "%s is forbidden: the servers would be unable to load it: %s",
                        admission_title(object, admission->arena), tt_err_cause(&why))

@@ -23,7 +23,7 @@ struct tt_webhook {
     struct tt_review_filter filter;  /* rules and selectors */
     struct tt_conditions conditions; /* matchConditions */
     bool is_mutating;
-    bool is_asked_again;             /* reinvocationPolicy is IfNeeded */
+    bool allows_reinvocation;             /* reinvocationPolicy is IfNeeded */
     bool is_optional;                /* failurePolicy is Ignore */
 };
 struct tt_webhooks {
@@ -35,7 +35,7 @@ struct tt_webhooks {
 };
 /* Reloads the set if a configuration has changed in `version`. Zero `webhooks` before the first
  * call. */
-int tt_webhooks_follow(struct tt_webhooks *webhooks, struct tt_version *version,
+int tt_webhooks_refresh(struct tt_webhooks *webhooks, struct tt_version *version,
                        struct tt_err *err) TT_MUST_USE;
 void tt_webhooks_fini(struct tt_webhooks *webhooks); /* accepts a zeroed struct */
 /* Reports whether any webhook or policy binding is registered. */

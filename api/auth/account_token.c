@@ -70,7 +70,7 @@ int tt_account_token_sign(const struct tt_token_key *key, const struct tt_accoun
 
 /* ---- reading ---- */
 
-static int refuse(struct tt_err *err, const char *why)
+static int reject(struct tt_err *err, const char *why)
 {
     return TT_FAIL(err, TT_EUNAUTHORIZED, "the bearer token is invalid: %s", why);
 }
@@ -125,13 +125,13 @@ static int read_claims(yyjson_mut_val *claims, const struct tt_token_key *key,
     token->secret = object_of(own, "secret");
     token->node = object_of(own, "node");
     if (!tt_str_eq_c(token->issuer, key->issuer)) {
-        return refuse(err, "its issuer does not match its key");
+        return reject(err, "its issuer does not match its key");
     }
     if (issued_s < 0 || expires_s <= issued_s || token->ns.len == 0 ||
         token->account.name.len == 0 || token->account.uid.len == 0 ||
         !is_subject(tt_json_mut_get_text(claims, "sub"), token) ||
         !read_audiences(yyjson_mut_obj_get(claims, "aud"), token)) {
-        return refuse(err, "it is not a ServiceAccount token");
+        return reject(err, "it is not a ServiceAccount token");
     }
     token->issued_s = (uint64_t)issued_s;
     token->expires_s = (uint64_t)expires_s;
@@ -142,10 +142,10 @@ static int check_times(const struct tt_account_token *token, uint64_t wall_ms, s
 {
     uint64_t now_s = wall_ms / 1000;
     if (now_s >= token->expires_s) {
-        return refuse(err, "it has expired");
+        return reject(err, "it has expired");
     }
     if (now_s + TT_TOKEN_SKEW_S < token->issued_s) {
-        return refuse(err, "it is not valid yet (check for clock skew)");
+        return reject(err, "it is not valid yet (check for clock skew)");
     }
     return TT_OK;
 }
@@ -165,7 +165,7 @@ int tt_account_token_read(struct tt_arena *arena, const struct tt_token_keys *ke
     if (!key || !tt_token_key_is_live(key, wall_ms)) {
         return TT_FAIL(err, TT_ENOTFOUND, "the bearer token was not signed by this cluster");
     }
-    r = tt_jwt_open(arena, &jwt, key->key, &claims, err);
+    r = tt_jwt_verify(arena, &jwt, key->key, &claims, err);
     if (r == TT_OK) {
         r = read_claims(claims, key, &token, err);
     }
@@ -179,7 +179,7 @@ int tt_account_token_read(struct tt_arena *arena, const struct tt_token_keys *ke
     return r;
 }
 
-bool tt_account_token_is_for(const struct tt_account_token *token, struct tt_str audience)
+bool tt_account_token_has_audience(const struct tt_account_token *token, struct tt_str audience)
 {
     for (size_t i = 0; i < token->audience_count; i++) {
         if (tt_str_eq(token->audiences[i], audience)) {

@@ -13,8 +13,8 @@
 #include "api/auth/token_keys.h"
 
 enum {
-    TT_TOKEN_LIFE_S_MIN = 600,
-    TT_TOKEN_LIFE_S_DEFAULT = 3600,
+    TT_TOKEN_TTL_S_MIN = 600,
+    TT_TOKEN_TTL_S_DEFAULT = 3600,
     TT_TOKEN_AUDIENCES_MAX = 16,
     TT_TOKEN_SKEW_S = 60, /* tolerated clock skew between servers */
 };
@@ -44,6 +44,6 @@ int tt_account_token_sign(const struct tt_token_key *key, const struct tt_accoun
 int tt_account_token_read(struct tt_arena *arena, const struct tt_token_keys *keys,
                           struct tt_str text, uint64_t wall_ms, struct tt_account_token *ret_token,
                           struct tt_err *err) TT_MUST_USE;
-bool tt_account_token_is_for(const struct tt_account_token *token, struct tt_str audience);
+bool tt_account_token_has_audience(const struct tt_account_token *token, struct tt_str audience);
 
 #endif

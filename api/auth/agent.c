@@ -19,7 +19,7 @@ enum {
 };
 
 /* Returns the object name from the path, or from a field selector on the name. */
-static struct tt_str named(const struct tt_auth_request *request)
+static struct tt_str requested_name(const struct tt_auth_request *request)
 {
     return request->name.len > 0 ? request->name : request->selector_name;
 }
@@ -64,7 +64,7 @@ static bool node_allowed(struct tt_str node, const struct tt_auth_request *reque
         return plain_or_status; /* needed to route to pods on other nodes */
     case TT_VERB_UPDATE:
     case TT_VERB_PATCH:
-        return plain_or_status && tt_str_eq(named(request), node);
+        return plain_or_status && tt_str_eq(requested_name(request), node);
     case TT_VERB_DELETE:
     case TT_VERB_DELETECOLLECTION:
     case TT_VERB_COUNT:
@@ -83,7 +83,7 @@ static bool lease_allowed(struct tt_str node, const struct tt_auth_request *requ
         grant->only_name = node;
         return true;
     }
-    return request->verb != TT_VERB_DELETECOLLECTION && tt_str_eq(named(request), node);
+    return request->verb != TT_VERB_DELETECOLLECTION && tt_str_eq(requested_name(request), node);
 }
 
 static bool pod_allowed(struct tt_str node, const struct tt_auth_request *request,
@@ -112,17 +112,17 @@ static bool pod_allowed(struct tt_str node, const struct tt_auth_request *reques
     }
 }
 
-static bool needed_allowed(struct tt_str node, const struct tt_auth_request *request,
+static bool referenced_allowed(struct tt_str node, const struct tt_auth_request *request,
                            struct tt_version *version)
 {
     if (request->verb != TT_VERB_GET && request->verb != TT_VERB_LIST &&
         request->verb != TT_VERB_WATCH) {
         return false;
     }
-    if (request->subresource.len > 0 || request->ns.len == 0 || named(request).len == 0) {
+    if (request->subresource.len > 0 || request->ns.len == 0 || requested_name(request).len == 0) {
         return false;
     }
-    return tt_auth_node_needs(version, node, request->resource, request->ns, named(request));
+    return tt_auth_node_references(version, node, request->resource, request->ns, requested_name(request));
 }
 
 /* Reports whether the stored Event was reported by this node. */
@@ -156,7 +156,7 @@ static bool token_allowed(struct tt_str node, const struct tt_auth_request *requ
     return request->verb == TT_VERB_CREATE && tt_str_eq_c(request->subresource, "token");
 }
 
-static bool only_reads(const struct tt_auth_request *request)
+static bool is_read_only(const struct tt_auth_request *request)
 {
     return request->subresource.len == 0 &&
            (request->verb == TT_VERB_GET || request->verb == TT_VERB_LIST ||
@@ -170,7 +170,7 @@ static bool volume_allowed(struct tt_str node, const struct tt_auth_request *req
                                       .name = request->name};
     bool changes = request->verb == TT_VERB_UPDATE || request->verb == TT_VERB_PATCH;
     if (!changes || !tt_str_eq_c(request->subresource, "status")) {
-        return only_reads(request);
+        return is_read_only(request);
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK_SIZE, ARENA_SIZE_MAX);
     yyjson_val *volume = stored(arena, version, &ref);
@@ -181,15 +181,15 @@ bool auth_agent_allowed(struct tt_str node, const struct tt_auth_request *reques
                         struct tt_version *version, struct tt_auth_grant *ret_grant)
 {
     TT_ASSERT(node.len > 0);
-    switch (tt_behaviour_of(request->group, request->resource)->agents) {
+    switch (tt_strategy_of(request->group, request->resource)->agents) {
     case TT_AGENT_NODE:
         return node_allowed(node, request, ret_grant);
     case TT_AGENT_LEASE:
         return lease_allowed(node, request, ret_grant);
     case TT_AGENT_PODS:
         return pod_allowed(node, request, version);
-    case TT_AGENT_NEEDED:
-        return needed_allowed(node, request, version);
+    case TT_AGENT_REFERENCED:
+        return referenced_allowed(node, request, version);
     case TT_AGENT_TOKENS:
         return token_allowed(node, request, ret_grant);
     case TT_AGENT_EVENTS:
@@ -197,7 +197,7 @@ bool auth_agent_allowed(struct tt_str node, const struct tt_auth_request *reques
     case TT_AGENT_VOLUMES:
         return volume_allowed(node, request, version);
     case TT_AGENT_READER:
-        return only_reads(request);
+        return is_read_only(request);
     case TT_AGENT_NOTHING:
     case TT_AGENT_COUNT:
     default:
@@ -218,7 +218,7 @@ static bool member_is(yyjson_val *object, const char *member, struct tt_str name
     return tt_str_eq(tt_json_get_str(object, member), name);
 }
 
-static bool volume_names(yyjson_val *volume, bool is_secret, struct tt_str name)
+static bool volume_references(yyjson_val *volume, bool is_secret, struct tt_str name)
 {
     if (is_secret ? member_is(volume, "secret.secretName", name)
                   : member_is(volume, "configMap.name", name)) {
@@ -235,7 +235,7 @@ static bool volume_names(yyjson_val *volume, bool is_secret, struct tt_str name)
     return false;
 }
 
-static bool list_names(yyjson_val *list, const char *member, struct tt_str name)
+static bool list_references(yyjson_val *list, const char *member, struct tt_str name)
 {
     yyjson_val *element;
     yyjson_arr_iter iter;
@@ -248,16 +248,16 @@ static bool list_names(yyjson_val *list, const char *member, struct tt_str name)
     return false;
 }
 
-static bool containers_name(yyjson_val *containers, bool is_secret, struct tt_str name)
+static bool containers_reference(yyjson_val *containers, bool is_secret, struct tt_str name)
 {
     yyjson_val *container;
     yyjson_arr_iter iter;
     yyjson_arr_iter_init(containers, &iter);
     while ((container = yyjson_arr_iter_next(&iter))) {
-        if (list_names(yyjson_obj_get(container, "env"),
+        if (list_references(yyjson_obj_get(container, "env"),
                        is_secret ? "valueFrom.secretKeyRef.name" : "valueFrom.configMapKeyRef.name",
                        name) ||
-            list_names(yyjson_obj_get(container, "envFrom"),
+            list_references(yyjson_obj_get(container, "envFrom"),
                        is_secret ? "secretRef.name" : "configMapRef.name", name)) {
             return true;
         }
@@ -265,32 +265,32 @@ static bool containers_name(yyjson_val *containers, bool is_secret, struct tt_st
     return false;
 }
 
-static bool pod_names(yyjson_val *pod, struct tt_str node, bool is_secret, struct tt_str name)
+static bool pod_references(yyjson_val *pod, struct tt_str node, bool is_secret, struct tt_str name)
 {
     yyjson_val *spec = yyjson_obj_get(pod, "spec");
     if (!member_is(spec, "nodeName", node)) {
         return false;
     }
-    if (is_secret && list_names(yyjson_obj_get(spec, "imagePullSecrets"), "name", name)) {
+    if (is_secret && list_references(yyjson_obj_get(spec, "imagePullSecrets"), "name", name)) {
         return true;
     }
-    if (containers_name(yyjson_obj_get(spec, "containers"), is_secret, name) ||
-        containers_name(yyjson_obj_get(spec, "initContainers"), is_secret, name) ||
-        containers_name(yyjson_obj_get(spec, "ephemeralContainers"), is_secret, name)) {
+    if (containers_reference(yyjson_obj_get(spec, "containers"), is_secret, name) ||
+        containers_reference(yyjson_obj_get(spec, "initContainers"), is_secret, name) ||
+        containers_reference(yyjson_obj_get(spec, "ephemeralContainers"), is_secret, name)) {
         return true;
     }
     yyjson_val *volume;
     yyjson_arr_iter iter;
     yyjson_arr_iter_init(yyjson_obj_get(spec, "volumes"), &iter);
     while ((volume = yyjson_arr_iter_next(&iter))) {
-        if (volume_names(volume, is_secret, name)) {
+        if (volume_references(volume, is_secret, name)) {
             return true;
         }
     }
     return false;
 }
 
-static bool item_names(struct tt_arena *arena, const struct tt_item *item, struct tt_str node,
+static bool item_references(struct tt_arena *arena, const struct tt_item *item, struct tt_str node,
                        bool is_secret, struct tt_str name)
 {
     struct tt_str bytes = item->value.bytes;
@@ -303,10 +303,10 @@ static bool item_names(struct tt_arena *arena, const struct tt_item *item, struc
     if (tt_json_read(arena, bytes, &doc, NULL)) {
         return false;
     }
-    return pod_names(yyjson_doc_get_root(doc), node, is_secret, name);
+    return pod_references(yyjson_doc_get_root(doc), node, is_secret, name);
 }
 
-bool tt_auth_node_needs(struct tt_version *version, struct tt_str node, struct tt_str resource,
+bool tt_auth_node_references(struct tt_version *version, struct tt_str node, struct tt_str resource,
                         struct tt_str ns, struct tt_str name)
 {
     if (!version || ns.len == 0 || name.len == 0) {
@@ -328,7 +328,7 @@ bool tt_auth_node_needs(struct tt_version *version, struct tt_str node, struct t
     if (!tt_scan_new(version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL)) {
         const struct tt_item *item;
         while (!found && (item = tt_scan_next(scan))) {
-            found = item_names(arena, item, node, is_secret, name);
+            found = item_references(arena, item, node, is_secret, name);
         }
         tt_scan_free(scan);
     }

@@ -48,7 +48,7 @@ static bool is_admin(const struct tt_subject *subject)
            tt_subject_in_group(subject, TT_STR(TT_GROUP_ADMINS));
 }
 
-bool tt_auth_by_rules(const struct tt_subject *subject)
+bool tt_auth_uses_rbac(const struct tt_subject *subject)
 {
     return subject->kind == TT_SUBJECT_USER && !is_admin(subject);
 }
@@ -60,7 +60,7 @@ static bool is_read(enum tt_verb verb)
 
 /* exec, attach, port-forward and proxy also start with a GET, so read-only subjects are limited to
  * subresources without side effects. */
-static bool shows_only(struct tt_str subresource)
+static bool is_passive_subresource(struct tt_str subresource)
 {
     return subresource.len == 0 || tt_str_eq_c(subresource, "status") ||
            tt_str_eq_c(subresource, "scale") || tt_str_eq_c(subresource, "log");
@@ -85,21 +85,21 @@ static bool is_list(enum tt_verb verb)
     return verb == TT_VERB_LIST || verb == TT_VERB_WATCH;
 }
 
-static bool rules_allow(const struct tt_subject *subject, const struct tt_auth_request *request,
+static bool rbac_allows(const struct tt_subject *subject, const struct tt_auth_request *request,
                         const struct tt_rbac *rbac, struct tt_auth_grant *grant)
 {
-    struct tt_rbac_request asked = {.verb = verb_names[request->verb],
+    struct tt_rbac_request attributes = {.verb = verb_names[request->verb],
                                     .group = request->group,
                                     .resource = request->resource,
                                     .subresource = request->subresource,
                                     .ns = request->ns,
                                     .name = request->name};
     if (request->access != TT_ACCESS_RESOURCE) {
-        asked = (struct tt_rbac_request){.verb = method_of(request->verb), .path = request->path};
+        attributes = (struct tt_rbac_request){.verb = method_of(request->verb), .path = request->path};
     } else if (request->name.len == 0 && is_list(request->verb)) {
-        asked.name = request->selector_name; /* a list for one name reads no other object */
+        attributes.name = request->selector_name; /* a list for one name reads no other object */
     }
-    return rbac != NULL && tt_rbac_allows(rbac, subject, &asked, &grant->rows);
+    return rbac != NULL && tt_rbac_allows(rbac, subject, &attributes, &grant->rows);
 }
 
 static bool resource_allowed(const struct tt_subject *subject,
@@ -111,10 +111,10 @@ static bool resource_allowed(const struct tt_subject *subject,
     }
     switch (subject->kind) {
     case TT_SUBJECT_USER:
-        return is_admin(subject) || rules_allow(subject, request, basis->rbac, grant);
+        return is_admin(subject) || rbac_allows(subject, request, basis->rbac, grant);
     case TT_SUBJECT_SERVER:
-        return is_read(request->verb) && shows_only(request->subresource) &&
-               !tt_behaviour_of(request->group, request->resource)->is_sealed;
+        return is_read(request->verb) && is_passive_subresource(request->subresource) &&
+               !tt_strategy_of(request->group, request->resource)->is_encrypted;
     case TT_SUBJECT_AGENT:
         return auth_agent_allowed(subject->node, request, basis->version, grant);
     case TT_SUBJECT_SITE:
@@ -132,7 +132,7 @@ static bool path_allowed(const struct tt_subject *subject, const struct tt_auth_
 {
     switch (subject->kind) {
     case TT_SUBJECT_USER:
-        return is_admin(subject) || rules_allow(subject, request, basis->rbac, grant);
+        return is_admin(subject) || rbac_allows(subject, request, basis->rbac, grant);
     case TT_SUBJECT_SERVER:
         return request->access != TT_ACCESS_ADMIN;
     case TT_SUBJECT_AGENT:
@@ -196,28 +196,28 @@ static int forbid(const struct tt_subject *subject, const struct tt_auth_request
                    TT_STR_ARG(request->group), scope);
 }
 
-bool tt_auth_may(const struct tt_subject *subject, const struct tt_rbac_request *question,
+bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_request *attributes,
                  const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows)
 {
     struct tt_auth_request request = {.access = TT_ACCESS_RESOURCE,
-                                      .group = question->group,
-                                      .resource = question->resource,
-                                      .subresource = question->subresource,
-                                      .ns = question->ns,
-                                      .name = question->name};
+                                      .group = attributes->group,
+                                      .resource = attributes->resource,
+                                      .subresource = attributes->subresource,
+                                      .ns = attributes->ns,
+                                      .name = attributes->name};
     struct tt_auth_grant grant = {0};
-    bool may;
-    if (question->path.len == 0 && tt_verb_parse(question->verb, &request.verb)) {
-        may = resource_allowed(subject, &request, basis, &grant);
+    bool is_allowed;
+    if (attributes->path.len == 0 && tt_verb_parse(attributes->verb, &request.verb)) {
+        is_allowed = resource_allowed(subject, &request, basis, &grant);
     } else {
-        may = is_admin(subject) || (subject->kind == TT_SUBJECT_USER && basis->rbac != NULL &&
-                                    tt_rbac_allows(basis->rbac, subject, question, &grant.rows));
+        is_allowed = is_admin(subject) || (subject->kind == TT_SUBJECT_USER && basis->rbac != NULL &&
+                                    tt_rbac_allows(basis->rbac, subject, attributes, &grant.rows));
     }
     *ret_rows = grant.rows;
-    return may;
+    return is_allowed;
 }
 
-int tt_authorise(const struct tt_subject *subject, const struct tt_auth_request *request,
+int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request *request,
                  const struct tt_auth_basis *basis, struct tt_auth_grant *ret_grant,
                  struct tt_err *err)
 {

@@ -64,7 +64,7 @@ struct tt_auth_grant {
 };
 /* Reports whether RBAC determines the subject's permissions, which is not the case for
  * administrators, servers and agents. */
-bool tt_auth_by_rules(const struct tt_subject *subject);
+bool tt_auth_uses_rbac(const struct tt_subject *subject);
 /* The sources of permissions. Either may be NULL, and then grants nothing. */
 struct tt_auth_basis {
     struct tt_version *version; /* stored pods, for agents */
@@ -73,9 +73,9 @@ struct tt_auth_basis {
 /* Reports whether the subject may make `request`, whose verb or resource may be unknown to this
  * server, as in an access review. Sets *ret_rows to the rows that grant it. tt_authorize is the
  * equivalent for a routed request. */
-bool tt_auth_may(const struct tt_subject *subject, const struct tt_rbac_request *question,
+bool tt_auth_allows(const struct tt_subject *subject, const struct tt_rbac_request *attributes,
                  const struct tt_auth_basis *basis, struct tt_rbac_grant *ret_rows);
-int tt_authorise(const struct tt_subject *subject, const struct tt_auth_request *request,
+int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request *request,
                  const struct tt_auth_basis *basis, struct tt_auth_grant *ret_grant,
                  struct tt_err *err) TT_MUST_USE;
 
@@ -84,7 +84,7 @@ bool tt_auth_pod_on_node(struct tt_version *version, struct tt_str ns, struct tt
                          struct tt_str node);
 /* Reports whether a pod in the namespace that is bound to the node references the Secret or
  * ConfigMap. */
-bool tt_auth_node_needs(struct tt_version *version, struct tt_str node, struct tt_str resource,
+bool tt_auth_node_references(struct tt_version *version, struct tt_str node, struct tt_str resource,
                         struct tt_str ns, struct tt_str name);
 
 #endif

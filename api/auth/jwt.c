@@ -34,7 +34,7 @@ static int read_object(struct tt_arena *arena, struct tt_str text, yyjson_mut_va
                        struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
-    if (tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK ||
+    if (tt_json_parse(arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) != TT_OK ||
         !yyjson_mut_is_obj(yyjson_mut_doc_get_root(doc))) {
         return malformed(err, "a part is not a JSON object");
     }
@@ -92,7 +92,7 @@ int tt_jwt_parse(struct tt_arena *arena, struct tt_str text, struct tt_jwt *ret_
     return r;
 }
 
-int tt_jwt_open(struct tt_arena *arena, const struct tt_jwt *jwt, const struct tt_signing_key *key,
+int tt_jwt_verify(struct tt_arena *arena, const struct tt_jwt *jwt, const struct tt_signing_key *key,
                 yyjson_mut_val **ret_claims, struct tt_err *err)
 {
     if (!tt_str_eq_c(jwt->key_id, tt_signing_key_id(key)) ||

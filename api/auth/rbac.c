@@ -90,7 +90,7 @@ uint64_t tt_rbac_revision(const struct tt_rbac *rbac)
 }
 
 /* A request with its strings converted to IDs. */
-struct question {
+struct query {
     const struct tt_rbac_request *request; /* borrowed */
     uint64_t verb_bits;                    /* the verb's bit and RBAC_VERB_ANY */
     uint32_t rare_verb;      /* ID of a verb without a bit; otherwise 0 */
@@ -116,7 +116,7 @@ static bool run_has(const struct tt_rbac *rbac, struct rbac_run run, uint32_t id
     return false;
 }
 
-static bool names_fit(const struct tt_rbac *rbac, const struct rbac_rule *rule, struct question *q)
+static bool names_match(const struct tt_rbac *rbac, const struct rbac_rule *rule, struct query *q)
 {
     if (rule->names.count == 0 && !rule->names_empty) {
         return true;
@@ -134,13 +134,13 @@ static bool names_fit(const struct tt_rbac *rbac, const struct rbac_rule *rule, 
     return run_has(rbac, rule->names, q->name);
 }
 
-static bool verb_fits(const struct tt_rbac *rbac, const struct rbac_rule *rule,
-                      const struct question *q)
+static bool verb_matches(const struct tt_rbac *rbac, const struct rbac_rule *rule,
+                      const struct query *q)
 {
     return (rule->verbs & q->verb_bits) != 0 || run_has(rbac, rule->rare, q->rare_verb);
 }
 
-static bool part_allows(const struct tt_rbac *rbac, uint32_t role, struct question *q)
+static bool part_allows(const struct tt_rbac *rbac, uint32_t role, struct query *q)
 {
     const struct rbac_rule *rules = rbac->rules.items;
     const struct rbac_link *links = rbac->links.items;
@@ -149,9 +149,9 @@ static bool part_allows(const struct tt_rbac *rbac, uint32_t role, struct questi
             rbac_pair_find(&rbac->chains, rbac_key(role + 1, q->resources[i]));
         for (uint32_t at = chain ? chain->value : 0; at != 0; at = links[at].next) {
             const struct rbac_rule *rule = &rules[links[at].rule];
-            if (verb_fits(rbac, rule, q) &&
+            if (verb_matches(rbac, rule, q) &&
                 (rule->any_group || run_has(rbac, rule->groups, q->group)) &&
-                names_fit(rbac, rule, q)) {
+                names_match(rbac, rule, q)) {
                 return true;
             }
         }
@@ -159,7 +159,7 @@ static bool part_allows(const struct tt_rbac *rbac, uint32_t role, struct questi
     return false;
 }
 
-static bool url_fits(struct tt_str rule, struct tt_str path)
+static bool url_matches(struct tt_str rule, struct tt_str path)
 {
     if (rule.len > 0 && rule.ptr[rule.len - 1] == '*') {
         while (rule.len > 0 && rule.ptr[rule.len - 1] == '*') {
@@ -170,13 +170,13 @@ static bool url_fits(struct tt_str rule, struct tt_str path)
     return tt_str_eq(path, rule);
 }
 
-static bool part_allows_path(const struct tt_rbac *rbac, uint32_t role, const struct question *q)
+static bool part_allows_path(const struct tt_rbac *rbac, uint32_t role, const struct query *q)
 {
     const struct rbac_role *at = (const struct rbac_role *)rbac->roles.items + role;
     const struct rbac_url *urls = (const struct rbac_url *)rbac->urls.items + at->url_at;
     for (uint32_t i = 0; i < at->url_count; i++) {
         const struct rbac_rule *rule = (const struct rbac_rule *)rbac->rules.items + urls[i].rule;
-        if (verb_fits(rbac, rule, q) && url_fits(urls[i].path, q->request->path)) {
+        if (verb_matches(rbac, rule, q) && url_matches(urls[i].path, q->request->path)) {
             return true;
         }
     }
@@ -184,7 +184,7 @@ static bool part_allows_path(const struct tt_rbac *rbac, uint32_t role, const st
 }
 
 static bool binding_allows(const struct tt_rbac *rbac, const struct rbac_binding *binding,
-                           struct question *q, struct tt_rbac_grant *ret_grant)
+                           struct query *q, struct tt_rbac_grant *ret_grant)
 {
     const struct rbac_role *roles = rbac->roles.items;
     const struct rbac_role *role = &roles[binding->role];
@@ -216,10 +216,10 @@ static uint32_t resource_id(const struct tt_rbac *rbac, struct tt_str resource, 
                             tt_str(text, resource.len + sub.len + 1));
 }
 
-static struct question question_of(const struct tt_rbac *rbac,
+static struct query compile_query(const struct tt_rbac *rbac,
                                    const struct tt_rbac_request *request)
 {
-    struct question q = {.request = request, .verb_bits = RBAC_VERB_ANY};
+    struct query q = {.request = request, .verb_bits = RBAC_VERB_ANY};
     uint32_t verb = rbac_string_find(&rbac->strings, RBAC_VERB, request->verb);
     if (verb > RBAC_VERB_BIT_MAX) {
         q.rare_verb = verb;
@@ -263,21 +263,21 @@ static bool is_marked(const struct tt_rbac *rbac, uint64_t mark)
 
 /* Calls `visit` for each run of the subject's bindings, until it returns true. */
 static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
-                     bool (*at)(void *ctx, const struct rbac_binding *run, uint32_t count),
+                     bool (*visit)(void *ctx, const struct rbac_binding *run, uint32_t count),
                      void *ctx)
 {
-    const struct tt_str places[] = {TT_STR(""), ns};
+    const struct tt_str scopes[] = {TT_STR(""), ns};
     const uint64_t hashes[] = {0, ns.len > 0 ? rbac_hash(RBAC_NAMESPACE, ns) : 0};
     for (uint32_t i = 0; i <= subject->group_count; i++) {
         enum rbac_space space = i > 0 ? RBAC_GROUP : RBAC_USER;
         struct tt_str name = i > 0 ? subject->groups[i - 1] : subject->user;
         uint64_t hash = rbac_hash(space, name);
-        for (unsigned place = 0; place < (ns.len > 0 ? 2U : 1U); place++) {
-            if (!is_marked(rbac, rbac_mark(hash, hashes[place]))) {
+        for (unsigned scope = 0; scope < (ns.len > 0 ? 2U : 1U); scope++) {
+            if (!is_marked(rbac, rbac_mark(hash, hashes[scope]))) {
                 continue;
             }
-            const struct rbac_pair *span = span_of(rbac, space, name, places[place]);
-            if (span && at(ctx, (const struct rbac_binding *)rbac->bindings.items + span->value,
+            const struct rbac_pair *span = span_of(rbac, space, name, scopes[scope]);
+            if (span && visit(ctx, (const struct rbac_binding *)rbac->bindings.items + span->value,
                            span->count)) {
                 return true;
             }
@@ -286,21 +286,21 @@ static bool each_run(const struct tt_rbac *rbac, const struct tt_subject *subjec
     return false;
 }
 
-struct deciding {
+struct decision {
     const struct tt_rbac *rbac;            /* borrowed */
     const struct tt_rbac_request *request; /* borrowed */
-    struct question question;              /* built lazily; shared by all roles */
+    struct query query;              /* built lazily; shared by all roles */
     struct tt_rbac_grant grant;            /* set when allowed */
 };
 
 static bool decide_run(void *ctx, const struct rbac_binding *run, uint32_t count)
 {
-    struct deciding *deciding = ctx;
-    if (!deciding->question.request) {
-        deciding->question = question_of(deciding->rbac, deciding->request);
+    struct decision *decision = ctx;
+    if (!decision->query.request) {
+        decision->query = compile_query(decision->rbac, decision->request);
     }
     for (uint32_t i = 0; i < count; i++) {
-        if (binding_allows(deciding->rbac, &run[i], &deciding->question, &deciding->grant)) {
+        if (binding_allows(decision->rbac, &run[i], &decision->query, &decision->grant)) {
             return true;
         }
     }
@@ -310,16 +310,16 @@ static bool decide_run(void *ctx, const struct rbac_binding *run, uint32_t count
 bool tt_rbac_allows(const struct tt_rbac *rbac, const struct tt_subject *subject,
                     const struct tt_rbac_request *request, struct tt_rbac_grant *ret_grant)
 {
-    struct deciding deciding = {.rbac = rbac, .request = request};
+    struct decision decision = {.rbac = rbac, .request = request};
     struct tt_str ns = request->path.len > 0 ? TT_STR("") : request->ns;
-    if (!each_run(rbac, subject, ns, decide_run, &deciding)) {
+    if (!each_run(rbac, subject, ns, decide_run, &decision)) {
         return false;
     }
-    *ret_grant = deciding.grant;
+    *ret_grant = decision.grant;
     return true;
 }
 
-struct telling {
+struct visitor {
     const struct tt_rbac *rbac;                                  /* borrowed */
     bool (*found)(void *ctx, const struct tt_rbac_grant *grant); /* returns false to stop */
     void *ctx;
@@ -327,25 +327,25 @@ struct telling {
 
 /* Reports each part of a role as a grant through `binding`, which may be NULL. Returns false if the
  * callback stopped the iteration. */
-static bool tell_parts(const struct telling *telling, const struct tt_item *binding, uint32_t index)
+static bool visit_parts(const struct visitor *visitor, const struct tt_item *binding, uint32_t index)
 {
-    const struct rbac_role *roles = telling->rbac->roles.items;
+    const struct rbac_role *roles = visitor->rbac->roles.items;
     const struct rbac_run run = roles[index].parts;
-    const uint32_t *parts = (const uint32_t *)telling->rbac->ids.items + run.at;
+    const uint32_t *parts = (const uint32_t *)visitor->rbac->ids.items + run.at;
     for (uint32_t i = 0; i < run.count; i++) {
         const struct tt_item *part = parts[i] != index ? roles[parts[i]].item : NULL;
         const struct tt_rbac_grant grant = {binding, roles[index].item, part};
-        if (!telling->found(telling->ctx, &grant)) {
+        if (!visitor->found(visitor->ctx, &grant)) {
             return false;
         }
     }
     return true;
 }
 
-static bool tell_run(void *ctx, const struct rbac_binding *run, uint32_t count)
+static bool visit_run(void *ctx, const struct rbac_binding *run, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        if (!tell_parts(ctx, run[i].item, run[i].role)) {
+        if (!visit_parts(ctx, run[i].item, run[i].role)) {
             return true;
         }
     }
@@ -355,18 +355,18 @@ static bool tell_run(void *ctx, const struct rbac_binding *run, uint32_t count)
 void tt_rbac_each(const struct tt_rbac *rbac, const struct tt_subject *subject, struct tt_str ns,
                   bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx)
 {
-    struct telling telling = {rbac, found, ctx};
-    (void)each_run(rbac, subject, ns, tell_run, &telling); /* true only means stopped early */
+    struct visitor visitor = {rbac, found, ctx};
+    (void)each_run(rbac, subject, ns, visit_run, &visitor); /* true only means stopped early */
 }
 
 bool tt_rbac_parts(const struct tt_rbac *rbac, struct tt_str role_key,
                    bool (*found)(void *ctx, const struct tt_rbac_grant *grant), void *ctx)
 {
     const struct rbac_role *roles = rbac->roles.items;
-    const struct telling telling = {rbac, found, ctx};
+    const struct visitor visitor = {rbac, found, ctx};
     for (uint32_t i = 0; i < rbac->roles.count; i++) {
         if (tt_str_eq(roles[i].item->key, role_key)) {
-            (void)tell_parts(&telling, NULL, i); /* false only means stopped early */
+            (void)visit_parts(&visitor, NULL, i); /* false only means stopped early */
             return true;
         }
     }

@@ -13,7 +13,7 @@
 #include "model/object/keys.h"
 #include "model/object/selector.h"
 
-enum { CHUNK_SIZE = 16 << 10, SLOTS_FIRST = 256 };
+enum { CHUNK_SIZE = 16 << 10, SLOTS_INITIAL = 256 };
 #define ARENA_MAX (SIZE_MAX / 2) /* the store's content fits in memory */
 
 struct builder {
@@ -35,9 +35,9 @@ struct aggregated {
 
 static void *push(struct rbac_array *array)
 {
-    if (array->count == array->room) {
-        array->room = array->room > 0 ? array->room * 2 : 64;
-        array->items = tt_xrealloc(array->items, array->room * array->element_size);
+    if (array->count == array->capacity) {
+        array->capacity = array->capacity > 0 ? array->capacity * 2 : 64;
+        array->items = tt_xrealloc(array->items, array->capacity * array->element_size);
     }
     void *element = (char *)array->items + array->count++ * array->element_size;
     memset(element, 0, array->element_size);
@@ -65,7 +65,7 @@ static struct rbac_string *string_slot(const struct rbac_strings *strings, uint6
 static void strings_grow(struct rbac_strings *strings)
 {
     struct rbac_strings old = *strings;
-    strings->slot_count = old.slot_count > 0 ? old.slot_count * 2 : SLOTS_FIRST;
+    strings->slot_count = old.slot_count > 0 ? old.slot_count * 2 : SLOTS_INITIAL;
     strings->slots = tt_xcalloc(strings->slot_count, sizeof *strings->slots);
     for (size_t i = 0; i < old.slot_count; i++) {
         const struct rbac_string *slot = &old.slots[i];
@@ -88,7 +88,7 @@ static uint32_t intern(struct rbac_strings *strings, struct tt_arena *arena, enu
     if (slot->id == 0) {
         char *copy = tt_arena_strndup(arena, text.len > 0 ? text.ptr : "", text.len);
         TT_ASSERT(copy != NULL);
-        *slot = (struct rbac_string){tt_str(copy, text.len), hash, ++strings->given[space], space};
+        *slot = (struct rbac_string){tt_str(copy, text.len), hash, ++strings->last_id[space], space};
         strings->count++;
     }
     return slot->id;
@@ -109,7 +109,7 @@ static struct rbac_pair *pair_at(struct rbac_pairs *pairs, uint64_t key)
     TT_ASSERT(key != 0);
     if (pairs->count * 2 >= pairs->slot_count) {
         struct rbac_pairs old = *pairs;
-        pairs->slot_count = old.slot_count > 0 ? old.slot_count * 2 : SLOTS_FIRST;
+        pairs->slot_count = old.slot_count > 0 ? old.slot_count * 2 : SLOTS_INITIAL;
         pairs->slots = tt_xcalloc(pairs->slot_count, sizeof *pairs->slots);
         for (size_t i = 0; i < old.slot_count; i++) {
             if (old.slots[i].key != 0) {
@@ -160,7 +160,7 @@ static struct rbac_run run_of(struct builder *b, enum rbac_space space, yyjson_v
     return run;
 }
 
-static void take_verbs(struct builder *b, yyjson_val *verbs, struct rbac_rule *rule)
+static void add_verbs(struct builder *b, yyjson_val *verbs, struct rbac_rule *rule)
 {
     bool any = false;
     struct rbac_run run = run_of(b, RBAC_VERB, verbs, &any);
@@ -176,12 +176,12 @@ static void take_verbs(struct builder *b, yyjson_val *verbs, struct rbac_rule *r
     }
 }
 
-static void take_rule(struct builder *b, uint32_t role, yyjson_val *from)
+static void add_rule(struct builder *b, uint32_t role, yyjson_val *from)
 {
     struct tt_rbac *rbac = b->rbac;
     uint32_t index = count_of(&rbac->rules);
     struct rbac_rule rule = {0};
-    take_verbs(b, yyjson_obj_get(from, "verbs"), &rule);
+    add_verbs(b, yyjson_obj_get(from, "verbs"), &rule);
     rule.groups = run_of(b, RBAC_API_GROUP, yyjson_obj_get(from, "apiGroups"), &rule.any_group);
     rule.names = run_of(b, RBAC_NAME, yyjson_obj_get(from, "resourceNames"), &rule.names_empty);
     *(struct rbac_rule *)push(&rbac->rules) = rule;
@@ -223,7 +223,7 @@ static bool has_members(yyjson_val *val)
     return yyjson_is_obj(val) && yyjson_obj_size(val) > 0;
 }
 
-static void take_role(struct builder *b, const struct tt_item *item)
+static void add_role(struct builder *b, const struct tt_item *item)
 {
     struct tt_rbac *rbac = b->rbac;
     yyjson_val *root = read_row(b->scratch, item);
@@ -245,7 +245,7 @@ static void take_role(struct builder *b, const struct tt_item *item)
     } else {
         yyjson_arr_foreach(yyjson_obj_get(root, "rules"), i, n, rule)
         {
-            take_rule(b, index, rule);
+            add_rule(b, index, rule);
         }
         role.parts = (struct rbac_run){count_of(&rbac->ids), 1};
         *(uint32_t *)push(&rbac->ids) = index;
@@ -354,7 +354,7 @@ static bool role_of(struct builder *b, yyjson_val *root, struct tt_str ns, uint3
     return id != 0;
 }
 
-static void take_binding(struct builder *b, const struct tt_item *item)
+static void add_binding(struct builder *b, const struct tt_item *item)
 {
     struct tt_rbac *rbac = b->rbac;
     struct tt_object_ref ref;
@@ -421,7 +421,7 @@ static void mark_bindings(struct tt_rbac *rbac, const struct rbac_array *from)
 /* ---- construction ---- */
 
 static void each_row(struct builder *b, const char *resource,
-                     void (*take)(struct builder *b, const struct tt_item *item))
+                     void (*add)(struct builder *b, const struct tt_item *item))
 {
     const struct tt_object_ref ref = {TT_STR(TT_RBAC_GROUP), tt_str_c(resource), TT_STR(""),
                                       TT_STR("")};
@@ -438,7 +438,7 @@ static void each_row(struct builder *b, const char *resource,
     const struct tt_item *item;
     while ((item = tt_scan_next(scan))) {
         tt_arena_reset(b->scratch);
-        take(b, item);
+        add(b, item);
     }
     tt_scan_free(scan);
 }
@@ -472,13 +472,13 @@ struct tt_rbac *tt_rbac_new(struct tt_version *version)
                         .aggregated.element_size = sizeof(struct aggregated),
                         .marks.element_size = sizeof(uint64_t)};
     strings_grow(&b.role_keys);
-    each_row(&b, "clusterroles", take_role);
+    each_row(&b, "clusterroles", add_role);
     for (size_t i = 0; i < b.aggregated.count; i++) {
         aggregate(&b, (const struct aggregated *)b.aggregated.items + i);
     }
-    each_row(&b, "roles", take_role);
-    each_row(&b, "clusterrolebindings", take_binding);
-    each_row(&b, "rolebindings", take_binding);
+    each_row(&b, "roles", add_role);
+    each_row(&b, "clusterrolebindings", add_binding);
+    each_row(&b, "rolebindings", add_binding);
     index_bindings(rbac);
     mark_bindings(rbac, &b.marks);
     rbac->every_resource = rbac_string_find(&rbac->strings, RBAC_RESOURCE, TT_STR("*"));

@@ -38,7 +38,7 @@ struct rbac_strings {
     struct rbac_string *slots;        /* owned; open addressing, power-of-two size */
     size_t slot_count;
     size_t count;                     /* slots in use */
-    uint32_t given[RBAC_SPACE_COUNT]; /* last ID assigned in each space */
+    uint32_t last_id[RBAC_SPACE_COUNT]; /* last ID assigned in each space */
 };
 /* An entry of a hash table with 64-bit keys. The key is never 0. */
 struct rbac_pair {
@@ -98,7 +98,7 @@ struct rbac_marks {
 /* A growable array whose elements are addressed by index. */
 struct rbac_array {
     void *items;         /* owned */
-    size_t count, room;  /* in elements */
+    size_t count, capacity;  /* in elements */
     size_t element_size; /* bytes */
 };
 

@@ -22,7 +22,7 @@ enum {
 
 /* ---- Authorization header ---- */
 
-static bool take(struct tt_str field, const char *name, struct tt_str *ret)
+static bool cut_field(struct tt_str field, const char *name, struct tt_str *ret)
 {
     if (!tt_str_starts(field, tt_str_c(name))) {
         return false;
@@ -42,9 +42,9 @@ int tt_signature_parse(struct tt_str authorization, struct tt_signature *ret_sig
     }
     while (rest.len > 0 && tt_str_cut(&rest, ',', &field)) {
         field = tt_str_trim(field);
-        if (!take(field, "Credential=", &out.scope) &&
-            !take(field, "SignedHeaders=", &out.headers) &&
-            !take(field, "Signature=", &out.digest)) {
+        if (!cut_field(field, "Credential=", &out.scope) &&
+            !cut_field(field, "SignedHeaders=", &out.headers) &&
+            !cut_field(field, "Signature=", &out.digest)) {
             return TT_FAIL(err, TT_EUNAUTHORIZED, "the Authorization header has an unknown field");
         }
     }
@@ -193,7 +193,7 @@ int tt_signature_check(const struct tt_signature *signature, const struct tt_htt
 {
     TT_AUTO_BUF struct tt_buf text;
     char digest[DIGEST_SIZE * 2 + 1];
-    uint8_t made[DIGEST_SIZE];
+    uint8_t mac[DIGEST_SIZE];
     struct tt_str time = tt_signature_header(request, TT_STR("x-amz-date"));
     if (request->method != TT_HTTP_POST || !tt_str_eq_c(request->path, "/") ||
         request->query.len > 0 || secret.len == 0 || secret.len > SECRET_SIZE_MAX) {
@@ -209,9 +209,9 @@ int tt_signature_check(const struct tt_signature *signature, const struct tt_htt
     tt_buf_reset(&text);
     tt_buf_printf(&text, ALGORITHM "\n%.*s\n%.*s\n%s", TT_STR_ARG(time),
                   TT_STR_ARG(signature->scope), digest);
-    sign_scope(secret, signature->scope, made);
-    sign(made, sizeof made, tt_buf_view(&text), made);
-    (void)tt_hex_encode(made, sizeof made, digest);
+    sign_scope(secret, signature->scope, mac);
+    sign(mac, sizeof mac, tt_buf_view(&text), mac);
+    (void)tt_hex_encode(mac, sizeof mac, digest);
     return CRYPTO_memcmp(digest, signature->digest.ptr, signature->digest.len) == 0
                ? TT_OK
                : TT_FAIL(err, TT_ENOTFOUND,

@@ -21,7 +21,7 @@ static bool is_link(const struct tt_auth_request *request)
 }
 
 /* Allows reading the objects, and reading and writing their status. */
-static bool is_read_or_told(const struct tt_auth_request *request)
+static bool is_read_or_status(const struct tt_auth_request *request)
 {
     bool is_status = tt_str_eq_c(request->subresource, "status");
     switch (request->verb) {
@@ -45,11 +45,11 @@ bool auth_site_allowed(struct tt_str site, const struct tt_auth_request *request
 {
     TT_ASSERT(site.len > 0);
     struct tt_str name = request->name.len > 0 ? request->name : request->selector_name;
-    switch (tt_behaviour_of(request->group, request->resource)->sites) {
+    switch (tt_strategy_of(request->group, request->resource)->sites) {
     case TT_SITE_SELF:
-        return (is_read_or_told(request) || is_link(request)) && tt_str_eq(name, site);
+        return (is_read_or_status(request) || is_link(request)) && tt_str_eq(name, site);
     case TT_SITE_DELIVERIES:
-        return is_read_or_told(request) && is_own_namespace(site, request->ns);
+        return is_read_or_status(request) && is_own_namespace(site, request->ns);
     case TT_SITE_NOTHING:
     case TT_SITE_COUNT:
     default:

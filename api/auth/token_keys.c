@@ -68,7 +68,7 @@ int tt_token_keys_new(struct tt_str issuer, uint64_t wall_ms, struct tt_token_ke
 
 bool tt_token_key_is_live(const struct tt_token_key *key, uint64_t wall_ms)
 {
-    return key->retired_ms == 0 || wall_ms < key->retired_ms + (uint64_t)TT_TOKEN_LIFE_S_MAX * 1000;
+    return key->retired_ms == 0 || wall_ms < key->retired_ms + (uint64_t)TT_TOKEN_TTL_S_MAX * 1000;
 }
 
 static int copy_key(struct tt_token_keys *keys, const struct tt_token_key *from, uint64_t wall_ms,

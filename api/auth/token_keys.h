@@ -19,7 +19,7 @@
 enum {
     TT_TOKEN_KEYS_MAX = 16,
     TT_TOKEN_ISSUER_SIZE = 256,
-    TT_TOKEN_LIFE_S_MAX = 365 * 24 * 3600, /* maximum token lifetime; retention of old keys */
+    TT_TOKEN_TTL_S_MAX = 365 * 24 * 3600, /* maximum token lifetime; retention of old keys */
 };
 
 struct tt_token_key {

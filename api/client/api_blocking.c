@@ -20,7 +20,7 @@ static void on_done(struct tt_api_call *call, const struct tt_err *err)
 {
     struct tt_api_blocking *blocking = call->ctx;
     blocking->result->status = call->status;
-    tt_buf_str(&blocking->result->body, call->answer);
+    tt_buf_str(&blocking->result->body, call->response);
     blocking->code = err ? err->code : 0;
     if (err && blocking->err) {
         *blocking->err = *err;

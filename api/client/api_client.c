@@ -203,14 +203,14 @@ static void finish(struct tt_api_call *call, const struct tt_err *err)
     struct tt_api_client *client = call->client;
     tt_list_remove(&call->link);
     call->client = NULL;
-    struct tt_buf answer = call->http.answer; /* done may restart the call */
+    struct tt_buf body = call->http.response; /* done may restart the call */
     struct tt_buf error_body = call->error_body;
-    call->http.answer = (struct tt_buf){0};
+    call->http.response = (struct tt_buf){0};
     call->error_body = (struct tt_buf){0};
     tt_free(TT_TAKE(call->full_path));
-    call->answer = error_body.len > 0 ? tt_buf_view(&error_body) : tt_buf_view(&answer);
+    call->response = error_body.len > 0 ? tt_buf_view(&error_body) : tt_buf_view(&body);
     call->done(call, err);
-    tt_buf_fini(&answer);
+    tt_buf_fini(&body);
     tt_buf_fini(&error_body);
     maybe_shut(client);
 }
@@ -245,7 +245,7 @@ static void next_endpoint(struct tt_api_call *call)
 }
 
 /* Schedules a retry. call->err must hold the error of the failed attempt. */
-static void try_again(struct tt_api_call *call)
+static void retry(struct tt_api_call *call)
 {
     struct tt_api_client *client = call->client;
     uint64_t now = now_of(client);
@@ -268,7 +268,7 @@ static bool is_repeatable(const struct tt_api_call *call)
 
 /* Reports whether a failed attempt may be retried: it did not reach the server, or repeating it is
  * harmless. */
-static bool may_try_again(const struct tt_api_call *call, const struct tt_err *err)
+static bool can_retry(const struct tt_api_call *call, const struct tt_err *err)
 {
     switch (err->code) {
     case TT_EUNAVAILABLE:
@@ -289,18 +289,18 @@ static void on_transport_error(struct tt_api_call *call, const struct tt_err *er
     struct tt_api_client *client = call->client;
     bool is_over = now_of(client) >= call->deadline_ms || call->has_data || call->is_cancelled ||
                    client->is_closing;
-    bool again = !is_over && may_try_again(call, err);
+    bool again = !is_over && can_retry(call, err);
     call->err = *err;
-    if (err->code == TT_ETLS && call->refusal.code == TT_OK) {
-        call->refusal = *err;
+    if (err->code == TT_ETLS && call->tls_error.code == TT_OK) {
+        call->tls_error = *err;
     }
-    if (call->refusal.code != TT_OK && call->tries_in_round + 1 >= client->endpoint_count) {
-        call->err = call->refusal; /* every endpoint was tried; another round would fail too */
+    if (call->tls_error.code != TT_OK && call->tries_in_round + 1 >= client->endpoint_count) {
+        call->err = call->tls_error; /* every endpoint was tried; another round would fail too */
         again = false;
     }
     next_endpoint(call);
     if (again) {
-        try_again(call);
+        retry(call);
     } else {
         finish(call, &call->err);
     }
@@ -321,7 +321,7 @@ static void on_http_done(struct tt_http_call *http, const struct tt_err *err)
         return;
     }
     struct tt_str body =
-        call->data ? tt_buf_view(&call->error_body) : tt_buf_view(&call->http.answer);
+        call->data ? tt_buf_view(&call->error_body) : tt_buf_view(&call->http.response);
     tt_err_init(&call->err);
     (void)tt_api_status_error(http->status, body, &call->err);
     bool is_busy = !call->is_once && (http->status == 429 || http->status == 503);
@@ -331,14 +331,14 @@ static void on_http_done(struct tt_http_call *http, const struct tt_err *err)
             next_endpoint(call);
         }
         call->retry_after_ms = tt_u64_max(call->retry_after_ms, 1); /* never retry immediately */
-        try_again(call);
+        retry(call);
         return;
     }
     finish(call, &call->err);
 }
 
 /* Parses `299 - "text"` with \" and \\ escapes (RFC 7234, section 5.5). */
-static void tell_warning(struct tt_api_call *call, struct tt_str value)
+static void report_warning(struct tt_api_call *call, struct tt_str value)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, WARNING_MAX);
@@ -364,12 +364,12 @@ static void on_header(struct tt_http_call *http, struct tt_str name, struct tt_s
     if (!trailer && tt_str_eq_c(name, "retry-after") && tt_str_to_u64(value, &seconds)) {
         call->retry_after_ms = tt_u64_min(seconds, RETRY_AFTER_MS_MAX / 1000) * 1000;
     }
-    if (!trailer && tt_str_eq_c(name, "content-type") && value.len < sizeof call->answer_type) {
-        memcpy(call->answer_type, value.ptr, value.len);
-        call->answer_type[value.len] = '\0';
+    if (!trailer && tt_str_eq_c(name, "content-type") && value.len < sizeof call->response_type) {
+        memcpy(call->response_type, value.ptr, value.len);
+        call->response_type[value.len] = '\0';
     }
     if (!trailer && call->warning != NULL && tt_str_eq_c(name, "warning")) {
-        tell_warning(call, value);
+        report_warning(call, value);
     }
 }
 
@@ -411,9 +411,9 @@ static size_t fill_headers(struct tt_api_call *call)
         headers[count++] =
             (struct tt_http_header){TT_STR("tutti-request-id"), tt_str_c(call->request_key)};
     }
-    for (size_t i = 0; i < call->more_header_count; i++) {
+    for (size_t i = 0; i < call->extra_header_count; i++) {
         TT_ASSERT(count < TT_API_HEADERS_MAX);
-        headers[count++] = call->more_headers[i];
+        headers[count++] = call->extra_headers[i];
     }
     return count;
 }
@@ -427,7 +427,7 @@ static void try_now(struct tt_api_call *call)
     call->is_sleeping = false;
     call->endpoint = client->endpoint;
     call->status = 0;
-    call->answer_type[0] = '\0';
+    call->response_type[0] = '\0';
     tt_http_call_fini(&call->http);
     tt_buf_reset(&call->error_body);
     call->http =
@@ -449,7 +449,7 @@ static void try_now(struct tt_api_call *call)
     if (tt_http_call_start(client->http[call->endpoint], &call->http, &err) < 0) {
         call->err = err;
         next_endpoint(call);
-        try_again(call); /* deferred, so done never runs inside start */
+        retry(call); /* deferred, so done never runs inside start */
     }
 }
 
@@ -506,13 +506,13 @@ int tt_api_call_start(struct tt_api_client *client, struct tt_api_call *call, st
     call->tries_in_round = 0;
     call->is_cancelled = false;
     call->has_data = false;
-    call->answer = TT_STR_NONE;
+    call->response = TT_STR_NONE;
     call->full_path =
         client->path ? tt_xasprintf("%s%.*s", client->path, TT_STR_ARG(call->path)) : NULL;
     call->http = (struct tt_http_call){0};
     tt_buf_init(&call->error_body, ERROR_BODY_MAX);
     tt_err_init(&call->err);
-    tt_err_init(&call->refusal);
+    tt_err_init(&call->tls_error);
     tt_list_init(&call->link);
     try_now(call);
     return 0;
@@ -566,8 +566,8 @@ static void timer_closed(struct tt_timer *timer)
 
 static void maybe_shut(struct tt_api_client *client)
 {
-    bool is_quiet = tt_list_empty(&client->trying) && tt_list_empty(&client->sleeping);
-    if (!client->is_closing || client->is_shutting || !is_quiet) {
+    bool is_idle = tt_list_empty(&client->trying) && tt_list_empty(&client->sleeping);
+    if (!client->is_closing || client->is_shutting || !is_idle) {
         return;
     }
     client->is_shutting = true;
@@ -592,7 +592,7 @@ void tt_api_client_close(struct tt_api_client *client, void (*closed)(void *ctx)
     maybe_shut(client);
 }
 
-static int make_endpoints(struct tt_api_client *client, const struct tt_api_client_config *config,
+static int create_endpoints(struct tt_api_client *client, const struct tt_api_client_config *config,
                           struct tt_err *err)
 {
     for (uint32_t i = 0; i < config->kubeconfig->endpoint_count; i++) {
@@ -640,7 +640,7 @@ int tt_api_client_new(const struct tt_api_client_config *config, struct tt_api_c
     tt_timer_init(&client->timer, config->loop, on_timer);
     client->timer_ms = UINT64_MAX;
     client->open_count = 1;
-    int r = make_endpoints(client, config, err);
+    int r = create_endpoints(client, config, err);
     if (r < 0) {
         tt_api_client_close(client, NULL, NULL);
         return r;

@@ -39,8 +39,8 @@ struct tt_api_call {
     struct tt_str body;                        /* JSON; may be empty */
     const char *content_type;                  /* NULL = application/json */
     const char *accept;                        /* NULL = application/json */
-    const struct tt_http_header *more_headers; /* borrowed; may be NULL */
-    size_t more_header_count;                  /* at most 4 */
+    const struct tt_http_header *extra_headers; /* borrowed; may be NULL */
+    size_t extra_header_count;                  /* at most 4 */
     const char *request_key; /* Tutti-Request-Id, which makes a write retryable; or NULL */
     bool is_once;            /* no retry after any response or a lost one */
     uint64_t timeout_ms;     /* across all attempts; 0 = default; UINT64_MAX = none */
@@ -57,8 +57,8 @@ struct tt_api_call {
     void *ctx; /* for the caller */
     /* Response. */
     int status;           /* HTTP status; 0 without a response */
-    struct tt_str answer; /* body (a Status on errors); valid until done returns */
-    char answer_type[TT_API_TYPE_SIZE]; /* content type; "" if absent or too long */
+    struct tt_str response; /* body (a Status on errors); valid until done returns */
+    char response_type[TT_API_TYPE_SIZE]; /* content type; "" if absent or too long */
     /* Internal state. */
     struct tt_http_call http;
     struct tt_api_client *client; /* NULL when not running */
@@ -67,7 +67,7 @@ struct tt_api_call {
     struct tt_buf error_body;                          /* error body of a streaming call */
     struct tt_err err;                                 /* error of the last attempt */
     char *full_path;         /* owned; with the kubeconfig's prefix; NULL if none */
-    struct tt_err refusal;   /* first TLS failure; code is 0 if none */
+    struct tt_err tls_error;   /* first TLS failure; code is 0 if none */
     uint64_t deadline_ms;    /* monotonic; UINT64_MAX if none */
     uint64_t wake_ms;        /* time of the next attempt, while sleeping */
     uint64_t backoff_ms;     /* for the next round */

@@ -107,7 +107,7 @@ static struct item *item_new(const struct tt_informer_object *object, bool keep_
 }
 
 /* Joins the namespace and name, neither of which can contain a slash. */
-static void make_key(struct tt_buf *key, struct tt_str namespace, struct tt_str name)
+static void build_key(struct tt_buf *key, struct tt_str namespace, struct tt_str name)
 {
     tt_buf_init(key, 1024);
     tt_buf_str(key, namespace);
@@ -126,14 +126,14 @@ static bool read_object(yyjson_val *value, struct tt_informer_object *ret_object
     return ret_object->name.len > 0 && tt_str_to_u64(version, &ret_object->resource_version);
 }
 
-static void report_trouble(struct tt_informer *informer, const struct tt_err *err)
+static void report_error(struct tt_informer *informer, const struct tt_err *err)
 {
-    if (informer->config.trouble && informer->state != CLOSING) {
-        informer->config.trouble(informer->config.ctx, err);
+    if (informer->config.on_error && informer->state != CLOSING) {
+        informer->config.on_error(informer->config.ctx, err);
     }
 }
 
-static void tell_changed(struct tt_informer *informer, enum tt_informer_change change,
+static void notify_changed(struct tt_informer *informer, enum tt_informer_change change,
                          const struct tt_informer_object *object)
 {
     if (informer->state != CLOSING) {
@@ -145,7 +145,7 @@ static int upsert(struct tt_informer *informer, const struct tt_informer_object 
                   struct tt_err *err)
 {
     struct tt_buf key;
-    make_key(&key, object->namespace, object->name);
+    build_key(&key, object->namespace, object->name);
     struct item *old = tt_buf_ok(&key) ? tt_map_get(informer->items, tt_buf_view(&key)) : NULL;
     bool is_same = old && old->resource_version == object->resource_version;
     enum tt_informer_change change = old ? TT_INFORMER_MODIFIED : TT_INFORMER_ADDED;
@@ -163,7 +163,7 @@ static int upsert(struct tt_informer *informer, const struct tt_informer_object 
     }
     tt_buf_fini(&key);
     if (r == 0 && !is_same) {
-        tell_changed(informer, change, object);
+        notify_changed(informer, change, object);
     }
     return r;
 }
@@ -171,11 +171,11 @@ static int upsert(struct tt_informer *informer, const struct tt_informer_object 
 static void drop(struct tt_informer *informer, const struct tt_informer_object *object)
 {
     struct tt_buf key;
-    make_key(&key, object->namespace, object->name);
+    build_key(&key, object->namespace, object->name);
     bool was_known = tt_buf_ok(&key) && tt_map_remove(informer->items, tt_buf_view(&key));
     tt_buf_fini(&key);
     if (was_known) {
-        tell_changed(informer, TT_INFORMER_DELETED, object);
+        notify_changed(informer, TT_INFORMER_DELETED, object);
     }
 }
 
@@ -199,14 +199,14 @@ static void drop_unseen(struct tt_informer *informer)
         object.name.ptr = copy + object.namespace.len;
         object.uid.ptr = object.name.ptr + object.name.len;
         (void)tt_map_remove(informer->items, key); /* exists, because it is the current entry */
-        tell_changed(informer, TT_INFORMER_DELETED, &object);
+        notify_changed(informer, TT_INFORMER_DELETED, &object);
         tt_free(copy);
     }
 }
 
 /* ---- backoff ---- */
 
-static void pause_then_retry(struct tt_informer *informer)
+static void retry_after_backoff(struct tt_informer *informer)
 {
     informer->state = PAUSED;
     tt_timer_start(&informer->timer, informer->backoff_ms, 0);
@@ -228,9 +228,9 @@ static void on_timer(struct tt_timer *timer)
 
 static void fail(struct tt_informer *informer, const struct tt_err *err)
 {
-    report_trouble(informer, err);
+    report_error(informer, err);
     if (informer->state != CLOSING) {
-        pause_then_retry(informer);
+        retry_after_backoff(informer);
     }
 }
 
@@ -277,7 +277,7 @@ static void start_call(struct tt_informer *informer, struct tt_str query,
 
 /* Marks the call as finished. Returns true if the informer is closing, in which case the caller
  * must return. */
-static bool call_is_over(struct tt_informer *informer)
+static bool end_call(struct tt_informer *informer)
 {
     informer->is_running = false;
     if (informer->state != CLOSING) {
@@ -287,7 +287,7 @@ static bool call_is_over(struct tt_informer *informer)
     return true;
 }
 
-static void list_again(struct tt_informer *informer)
+static void reset_for_relist(struct tt_informer *informer)
 {
     informer->resource_version = 0;
     tt_buf_reset(&informer->page_next);
@@ -319,7 +319,7 @@ static bool depth_is_sane(struct tt_str text)
 }
 
 /* Processes one page and sets *ret_version to the list's resourceVersion. */
-static int take_page(struct tt_informer *informer, struct tt_str text, uint64_t *ret_version,
+static int handle_page(struct tt_informer *informer, struct tt_str text, uint64_t *ret_version,
                      struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
@@ -371,16 +371,16 @@ static void on_page(struct tt_api_call *call, const struct tt_err *call_err)
     struct tt_err err;
     tt_err_init(&err);
     uint64_t version = 0;
-    if (call_is_over(informer)) {
+    if (end_call(informer)) {
         return;
     }
     if (call_err) {
-        list_again(informer); /* also if the continue token expired */
+        reset_for_relist(informer); /* also if the continue token expired */
         fail(informer, call_err);
         return;
     }
-    if (take_page(informer, call->answer, &version, &err) < 0) {
-        list_again(informer);
+    if (handle_page(informer, call->response, &version, &err) < 0) {
+        reset_for_relist(informer);
         fail(informer, &err);
         return;
     }
@@ -425,7 +425,7 @@ static void start_list(struct tt_informer *informer)
 
 /* ---- watch ---- */
 
-static int take_error_event(yyjson_val *object, struct tt_err *err)
+static int handle_error_event(yyjson_val *object, struct tt_err *err)
 {
     if (tt_json_get_i64(object, "code", 0) == 410) {
         return TT_FAIL(err, TT_EEXPIRED, "the watch expired");
@@ -436,7 +436,7 @@ static int take_error_event(yyjson_val *object, struct tt_err *err)
 
 /* Processes one event. The line must be compact JSON, as tutti servers write it, followed by
  * JSON_PADDING bytes. */
-static int take_event(struct tt_informer *informer, struct tt_str line, struct tt_err *err)
+static int handle_event(struct tt_informer *informer, struct tt_str line, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -449,7 +449,7 @@ static int take_event(struct tt_informer *informer, struct tt_str line, struct t
     yyjson_val *value = yyjson_obj_get(root, "object");
     struct tt_informer_object object = {.json = TT_STR_NONE};
     if (tt_str_eq_c(type, "ERROR")) {
-        return take_error_event(value, err);
+        return handle_error_event(value, err);
     }
     bool is_object = read_object(value, &object);
     if (tt_str_eq_c(type, "BOOKMARK")) {
@@ -494,13 +494,13 @@ static void on_watch_data(struct tt_api_call *call, struct tt_str bytes)
         size_t size = informer->line.len;
         tt_buf_append(&informer->line, json_padding, sizeof json_padding);
         int r = tt_buf_ok(&informer->line)
-                    ? take_event(informer, tt_str(informer->line.ptr, size), &err)
+                    ? handle_event(informer, tt_str(informer->line.ptr, size), &err)
                     : TT_FAIL(&err, TT_ETOOLARGE, "a watch event is too large");
         tt_buf_reset(&informer->line);
         if (r < 0) {
             informer->is_broken = true;
             if (r != TT_EEXPIRED) {
-                report_trouble(informer, &err);
+                report_error(informer, &err);
             }
             tt_api_call_cancel(call);
         }
@@ -510,17 +510,17 @@ static void on_watch_data(struct tt_api_call *call, struct tt_str bytes)
 static void on_watch_end(struct tt_api_call *call, const struct tt_err *err)
 {
     struct tt_informer *informer = call->ctx;
-    if (call_is_over(informer)) {
+    if (end_call(informer)) {
         return;
     }
-    bool is_refused = call->status >= 300 && err;
-    if (informer->is_broken || is_refused) {
-        list_again(informer);
+    bool is_rejected = call->status >= 300 && err;
+    if (informer->is_broken || is_rejected) {
+        reset_for_relist(informer);
     }
     if (err && !informer->is_broken && err->code != TT_EEXPIRED) {
         fail(informer, err);
     } else {
-        pause_then_retry(informer); /* a normal end, or the error was already reported */
+        retry_after_backoff(informer); /* a normal end, or the error was already reported */
     }
 }
 
@@ -613,7 +613,7 @@ bool tt_informer_get(const struct tt_informer *informer, struct tt_str namespace
                      struct tt_str name, struct tt_informer_object *ret_object)
 {
     struct tt_buf key;
-    make_key(&key, namespace, name);
+    build_key(&key, namespace, name);
     const struct item *item =
         tt_buf_ok(&key) ? tt_map_get(informer->items, tt_buf_view(&key)) : NULL;
     tt_buf_fini(&key);

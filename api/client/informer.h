@@ -38,7 +38,7 @@ struct tt_informer_config {
     void (*changed)(void *ctx, enum tt_informer_change change,
                     const struct tt_informer_object *object);
     void (*synced)(void *ctx); /* after each complete list; may be NULL */
-    void (*trouble)(void *ctx, const struct tt_err *err); /* may be NULL */
+    void (*on_error)(void *ctx, const struct tt_err *err); /* may be NULL */
     void *ctx;
 };
 int tt_informer_new(const struct tt_informer_config *config, struct tt_informer **ret_informer,

@@ -1,32 +1,32 @@
 #include "api/client/site_request.h"
 
 /* Reports whether the text is printable ASCII. `min_char` is ' ', or '!' to exclude spaces. */
-static bool is_plain(struct tt_str text, char least)
+static bool is_printable(struct tt_str text, char min_char)
 {
     for (size_t i = 0; i < text.len; i++) {
-        if (text.ptr[i] < least || text.ptr[i] > '~') {
+        if (text.ptr[i] < min_char || text.ptr[i] > '~') {
             return false;
         }
     }
     return true;
 }
 
-int tt_site_question_check(struct tt_str user, struct tt_str path, struct tt_str accept,
+int tt_site_request_check(struct tt_str user, struct tt_str path, struct tt_str accept,
                            struct tt_err *err)
 {
-    if (user.len == 0 || user.len > TT_SITE_USER_SIZE_MAX || !is_plain(user, ' ')) {
+    if (user.len == 0 || user.len > TT_SITE_USER_SIZE_MAX || !is_printable(user, ' ')) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "a user name sent to a site must be 1 to %d printable ASCII characters",
                        TT_SITE_USER_SIZE_MAX);
     }
-    if (!tt_str_starts(path, TT_STR("/")) || !is_plain(path, '!') || !is_plain(accept, ' ')) {
+    if (!tt_str_starts(path, TT_STR("/")) || !is_printable(path, '!') || !is_printable(accept, ' ')) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "a path sent to a site must begin with /, and the path and Accept must be printable ASCII");
     }
     return TT_OK;
 }
 
-int tt_site_change_check(struct tt_str method, struct tt_str type, struct tt_str key,
+int tt_site_method_check(struct tt_str method, struct tt_str type, struct tt_str key,
                          struct tt_err *err)
 {
     static const char *const methods[] = {"GET", "POST", "PUT", "PATCH", "DELETE"};
@@ -34,7 +34,7 @@ int tt_site_change_check(struct tt_str method, struct tt_str type, struct tt_str
     for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
         is_known = is_known || tt_str_eq_c(method, methods[i]);
     }
-    return is_known && is_plain(type, ' ') && is_plain(key, ' ')
+    return is_known && is_printable(type, ' ') && is_printable(key, ' ')
                ? TT_OK
                : TT_FAIL(err, TT_EBADREQUEST,
                          "a request to a site must use GET, POST, PUT, PATCH or DELETE, with a content type and request ID in printable ASCII");
@@ -62,7 +62,7 @@ int tt_site_handshake_read(struct tt_str lines,
         struct tt_str name;
         struct tt_str value = line;
         bool is_header = tt_str_cut(&value, ':', &name) && tt_http_is_handshake(name) &&
-                         is_plain(name, '!') && is_plain(value, ' ');
+                         is_printable(name, '!') && is_printable(value, ' ');
         if (!is_header || count == TT_SITE_HANDSHAKE_MAX) {
             return TT_FAIL(err, TT_EBADREQUEST,
                            "a session may have at most %d headers, all belonging to its protocol",

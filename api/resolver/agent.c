@@ -15,13 +15,13 @@ static bool copy_text(struct tt_str text, char out[TT_AGENT_HOST_SIZE])
 
 static bool node_address(yyjson_val *node, char out[TT_AGENT_HOST_SIZE])
 {
-    static const char *const wanted[] = {"InternalIP", "ExternalIP", "Hostname"};
-    for (unsigned i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
+    static const char *const types[] = {"InternalIP", "ExternalIP", "Hostname"};
+    for (unsigned i = 0; i < sizeof types / sizeof types[0]; i++) {
         yyjson_val *address;
         yyjson_arr_iter iter;
         yyjson_arr_iter_init(tt_json_get(node, "status.addresses"), &iter);
         while ((address = yyjson_arr_iter_next(&iter))) {
-            if (tt_str_eq_c(tt_json_get_str(address, "type"), wanted[i]) &&
+            if (tt_str_eq_c(tt_json_get_str(address, "type"), types[i]) &&
                 copy_text(tt_json_get_str(address, "address"), out)) {
                 return true;
             }
@@ -30,8 +30,8 @@ static bool node_address(yyjson_val *node, char out[TT_AGENT_HOST_SIZE])
     return false;
 }
 
-int tt_agent_place_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
-                        struct tt_agent_place *ret_place, struct tt_err *err)
+int tt_agent_endpoint_find(struct tt_version *version, struct tt_arena *arena, yyjson_val *pod,
+                        struct tt_agent_endpoint *ret_endpoint, struct tt_err *err)
 {
     struct tt_str node_name = tt_json_get_str(pod, "spec.nodeName");
     if (node_name.len == 0) {
@@ -49,18 +49,18 @@ int tt_agent_place_find(struct tt_version *version, struct tt_arena *arena, yyjs
     }
     yyjson_val *node = yyjson_doc_get_root(doc);
     int64_t port = tt_json_get_i64(node, "status.daemonEndpoints.kubeletEndpoint.Port", 0);
-    if (port <= 0 || port > UINT16_MAX || !copy_text(node_name, ret_place->node) ||
-        !node_address(node, ret_place->host)) {
+    if (port <= 0 || port > UINT16_MAX || !copy_text(node_name, ret_endpoint->node) ||
+        !node_address(node, ret_endpoint->host)) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "node %.*s does not report an address for its agent",
                        TT_STR_ARG(node_name));
     }
-    ret_place->port = (uint16_t)port;
+    ret_endpoint->port = (uint16_t)port;
     return TT_OK;
 }
 
-int tt_agent_place_identity(const char *cluster, const struct tt_agent_place *place,
+int tt_agent_endpoint_identity(const char *cluster, const struct tt_agent_endpoint *endpoint,
                             char uri[TT_AGENT_HOST_SIZE], struct tt_err *err)
 {
-    return tt_identity_format(cluster, TT_IDENTITY_AGENT, tt_str_c(place->node), uri,
+    return tt_identity_format(cluster, TT_IDENTITY_AGENT, tt_str_c(endpoint->node), uri,
                               TT_AGENT_HOST_SIZE, err);
 }

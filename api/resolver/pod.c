@@ -86,10 +86,10 @@ static int name_port(struct search *search, yyjson_val *service, struct tt_err *
     yyjson_arr_foreach(ports, i, count, port)
     {
         struct tt_str name = tt_json_get_str(port, "name");
-        bool is_meant = search->port.len == 0 ? count == 1
+        bool matches = search->port.len == 0 ? count == 1
                         : is_number           ? (uint64_t)tt_json_get_i64(port, "port", 0) == number
                                               : tt_str_eq(name, search->port);
-        if (is_meant) {
+        if (matches) {
             search->port = name;
             return TT_OK;
         }
@@ -100,7 +100,7 @@ static int name_port(struct search *search, yyjson_val *service, struct tt_err *
 }
 
 /* Selects uniformly among eligible endpoints, by reservoir sampling. */
-static void see_endpoint(struct search *search, yyjson_val *endpoint, int64_t port)
+static void visit_endpoint(struct search *search, yyjson_val *endpoint, int64_t port)
 {
     struct tt_str kind = tt_json_get_str(endpoint, "targetRef.kind");
     if (!tt_str_eq_c(kind, "Pod") || yyjson_is_false(tt_json_get(endpoint, "conditions.ready"))) {
@@ -113,7 +113,7 @@ static void see_endpoint(struct search *search, yyjson_val *endpoint, int64_t po
     }
 }
 
-static void see_slice(struct search *search, yyjson_val *slice)
+static void visit_slice(struct search *search, yyjson_val *slice)
 {
     size_t i, j, ports, endpoints;
     yyjson_val *port, *endpoint;
@@ -130,12 +130,12 @@ static void see_slice(struct search *search, yyjson_val *slice)
         }
         yyjson_arr_foreach(yyjson_obj_get(slice, "endpoints"), j, endpoints, endpoint)
         {
-            see_endpoint(search, endpoint, number);
+            visit_endpoint(search, endpoint, number);
         }
     }
 }
 
-static int see_slices(struct search *search, struct tt_err *err)
+static int scan_slices(struct search *search, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR("discovery.k8s.io"),
                                       .resource = TT_STR("endpointslices"),
@@ -156,7 +156,7 @@ static int see_slices(struct search *search, struct tt_err *err)
         yyjson_doc *doc = NULL;
         if (tt_str_find_str(item->value.bytes, search->name) >= 0) { /* most belong to other Services */
             r = tt_json_read(search->arena, item->value.bytes, &doc, err);
-            see_slice(search, r ? NULL : yyjson_doc_get_root(doc));
+            visit_slice(search, r ? NULL : yyjson_doc_get_root(doc));
         }
     }
     return r;
@@ -167,7 +167,7 @@ static int find_in_service(struct search *search, struct tt_err *err)
     yyjson_val *service = NULL;
     int r = read_object(search, "services", search->name, &service, err);
     r = r ? r : name_port(search, service, err);
-    r = r ? r : see_slices(search, err);
+    r = r ? r : scan_slices(search, err);
     if (r == TT_OK && search->pod.len == 0) {
         r = TT_FAIL(err, TT_EUNAVAILABLE, "no endpoints available for service \"%.*s\"",
                     TT_STR_ARG(search->name));
@@ -186,7 +186,7 @@ int tt_pod_port_find(const struct tt_pod_port_query *query, struct tt_pod_port *
     yyjson_val *pod = NULL;
     int r = query->is_service ? find_in_service(&search, err) : find_in_pod(&search, err);
     r = r ? r : read_object(&search, "pods", search.pod, &pod, err);
-    r = r ? r : tt_agent_place_find(query->version, query->arena, pod, &ret_port->place, err);
+    r = r ? r : tt_agent_endpoint_find(query->version, query->arena, pod, &ret_port->agent, err);
     ret_port->pod = search.pod;
     ret_port->port = search.number;
     return r;

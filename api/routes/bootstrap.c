@@ -23,7 +23,7 @@
 static const char *const namespaces[] = {"default", "kube-system", "kube-public",
                                          "kube-node-lease"};
 /* Setting this annotation to "false" stops updates of a default role. */
-#define KEEP_ROLE "rbac.authorization.kubernetes.io/autoupdate"
+#define AUTOUPDATE_ANNOTATION "rbac.authorization.kubernetes.io/autoupdate"
 enum { NAMESPACE_COUNT = sizeof namespaces / sizeof namespaces[0], ROWS_MAX = 64 };
 
 struct bootstrap {
@@ -36,7 +36,7 @@ struct bootstrap {
     size_t count;                         /* objects to create or update */
 };
 
-static int make(struct bootstrap *b, const struct tt_kind *kind, const char *json,
+static int build_object(struct bootstrap *b, const struct tt_kind *kind, const char *json,
                 struct tt_object *ret_object, struct tt_err *err)
 {
     struct tt_issues issues;
@@ -102,7 +102,7 @@ static int add(struct bootstrap *b, const struct tt_kind *kind, const char *name
     if (r || item != NULL) {
         return r;
     }
-    r = make(b, kind, json, &object, err);
+    r = build_object(b, kind, json, &object, err);
     r = r ? r : put(b, tt_buf_view(&key), 0, &object, err);
     return r ? TT_WRAP(err, r, "create %.*s %s", TT_STR_ARG(kind->singular), name) : TT_OK;
 }
@@ -153,24 +153,24 @@ static int add_namespaces(struct bootstrap *b, struct tt_err *err)
     return r;
 }
 
-static bool has_equal(yyjson_mut_val *array, yyjson_mut_val *wanted)
+static bool has_equal(yyjson_mut_val *array, yyjson_mut_val *desired)
 {
     size_t i, count;
     yyjson_mut_val *each;
     yyjson_mut_arr_foreach(array, i, count, each)
     {
-        if (yyjson_mut_equals(each, wanted)) {
+        if (yyjson_mut_equals(each, desired)) {
             return true;
         }
     }
     return false;
 }
 
-static bool has_all(yyjson_mut_val *array, yyjson_mut_val *wanted)
+static bool has_all(yyjson_mut_val *array, yyjson_mut_val *desired)
 {
     size_t i, count;
     yyjson_mut_val *each;
-    yyjson_mut_arr_foreach(wanted, i, count, each)
+    yyjson_mut_arr_foreach(desired, i, count, each)
     {
         if (!has_equal(array, each)) {
             return false;
@@ -200,11 +200,11 @@ static int join_rules(const struct tt_object *stored, yyjson_mut_val *old, yyjso
 }
 
 /* Runs every second, so it searches the text without parsing. Default rules are stored verbatim. */
-static bool is_grown(struct tt_str stored, const char *json)
+static bool has_default_rules(struct tt_str stored, const char *json)
 {
     const char *rules = strstr(json, "\"rules\":[");
     const char *end = strrchr(json, ']');
-    if (rules == NULL || tt_str_find_str(stored, TT_STR(KEEP_ROLE "\":\"false\"")) >= 0) {
+    if (rules == NULL || tt_str_find_str(stored, TT_STR(AUTOUPDATE_ANNOTATION "\":\"false\"")) >= 0) {
         return true;
     }
     rules += strlen("\"rules\":[");
@@ -212,7 +212,7 @@ static bool is_grown(struct tt_str stored, const char *json)
 }
 
 /* Adds the missing default rules to an existing role. */
-static int grow(struct bootstrap *b, const struct tt_kind *kind, const struct tt_default_role *role,
+static int reconcile_role(struct bootstrap *b, const struct tt_kind *kind, const struct tt_default_role *role,
                 struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
@@ -221,10 +221,10 @@ static int grow(struct bootstrap *b, const struct tt_kind *kind, const struct tt
     struct tt_object stored;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     int r = find(b, kind, role->name, &key, &item, err);
-    if (r || item == NULL || is_grown(item->value.bytes, role->json)) {
+    if (r || item == NULL || has_default_rules(item->value.bytes, role->json)) {
         return r;
     }
-    r = make(b, kind, role->json, &shipped, err);
+    r = build_object(b, kind, role->json, &shipped, err);
     r = r ? r : tt_object_stored(kind, b->arena, item->value.bytes, 0, &stored, err);
     if (r == TT_OK) {
         yyjson_mut_val *old = yyjson_mut_obj_get(stored.root, "rules");
@@ -247,7 +247,7 @@ static int add_roles(struct bootstrap *b, struct tt_err *err)
                                                        TT_STR("v1"), tt_str_c(role.resource));
         TT_ASSERT(kind != NULL);
         r = add(b, kind, role.name, role.json, err);
-        r = r ? r : grow(b, kind, &role, err);
+        r = r ? r : reconcile_role(b, kind, &role, err);
     }
     return r;
 }
@@ -269,7 +269,7 @@ static int add_storage_class(struct bootstrap *b, struct tt_err *err)
 static int add_priority_classes(struct bootstrap *b, struct tt_err *err)
 {
     static const struct {
-        const char *name, *value, *why;
+        const char *name, *value, *description;
     } classes[] = {
         {"system-cluster-critical", "2000000000",
          "Used for system critical pods that must run in "
@@ -286,7 +286,7 @@ static int add_priority_classes(struct bootstrap *b, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < sizeof classes / sizeof classes[0]; i++) {
         const char *json = tt_arena_printf(
             b->arena, "{\"metadata\":{\"name\":\"%s\"},\"value\":%s,\"description\":\"%s\"}",
-            classes[i].name, classes[i].value, classes[i].why);
+            classes[i].name, classes[i].value, classes[i].description);
         r = json != NULL ? add(b, kind, classes[i].name, json, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "the arena is full");
     }
@@ -294,40 +294,40 @@ static int add_priority_classes(struct bootstrap *b, struct tt_err *err)
 }
 
 /* Holds the feature level that the cluster was created with, as a number. */
-#define FOUNDED_ROW "t/cluster/founded-level"
+#define INITIAL_LEVEL_ROW "t/cluster/founded-level"
 /* This Namespace cannot be deleted, so a cluster without it is new, whatever else it contains. */
 #define DEFAULT_NAMESPACE_ROW "o/core/namespaces//default"
 
-static void add_founded_level(struct bootstrap *b)
+static void add_initial_level(struct bootstrap *b)
 {
     char *text = tt_arena_printf(b->arena, "%d", (int)TT_FEATURE_LEVEL_MAX);
     if (text != NULL) {
         TT_ASSERT(b->count < ROWS_MAX);
-        b->compares[b->count] = (struct tt_compare){TT_STR(FOUNDED_ROW), 0};
+        b->compares[b->count] = (struct tt_compare){TT_STR(INITIAL_LEVEL_ROW), 0};
         b->ops[b->count++] =
             (struct tt_txn_op){.kind = TT_OP_PUT,
-                               .key = TT_STR(FOUNDED_ROW),
+                               .key = TT_STR(INITIAL_LEVEL_ROW),
                                .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(text)}};
     }
 }
 
 /* Returns the command that raises a new cluster to its initial level, or NULL if it has that level
  * or a member is unreachable. */
-static struct tt_bytes *raise_when_due(const struct tt_api *api, const struct tt_version *version)
+static struct tt_bytes *initial_level_command(const struct tt_api *api, const struct tt_version *version)
 {
     uint32_t level = tt_version_feature_level(version), common = 0;
-    const struct tt_item *founded =
-        level < TT_FEATURE_LEVEL_MAX ? tt_version_get(version, TT_STR(FOUNDED_ROW)) : NULL;
-    uint64_t wanted;
-    if (founded == NULL || !tt_str_to_u64(founded->value.bytes, &wanted) || wanted <= level) {
+    const struct tt_item *initial =
+        level < TT_FEATURE_LEVEL_MAX ? tt_version_get(version, TT_STR(INITIAL_LEVEL_ROW)) : NULL;
+    uint64_t desired;
+    if (initial == NULL || !tt_str_to_u64(initial->value.bytes, &desired) || desired <= level) {
         return NULL;
     }
     struct tt_cluster_status status;
     api->config.cluster->status(api->config.cluster, &status);
-    if (api_raise_level(&status, &common, NULL) != TT_OK) {
+    if (api_upgrade_level(&status, &common, NULL) != TT_OK) {
         return NULL;
     }
-    common = wanted < common ? (uint32_t)wanted : common;
+    common = desired < common ? (uint32_t)desired : common;
     return common > level ? tt_command_feature_level(common) : NULL;
 }
 
@@ -345,13 +345,13 @@ int tt_api_bootstrap_command(const struct tt_api *api, struct tt_version *versio
     *ret_command = NULL;
     r = r ? r : add_token_keys(&b, err);
     if (r == TT_OK && b.count == 0) {
-        *ret_command = raise_when_due(api, version);
+        *ret_command = initial_level_command(api, version);
     }
     if (r || b.count == 0) {
         return r;
     }
     if (is_new) {
-        add_founded_level(&b);
+        add_initial_level(&b);
     }
     struct tt_txn txn = {.compares = b.compares,
                          .compare_count = b.count,

@@ -11,7 +11,7 @@
 enum {
     CHANGE_WAIT_MS = 30000,
     CHANGE_WAIT_MS_MAX = 300000,
-    BACKUP_PIECE_SIZE = 128 << 10,
+    BACKUP_CHUNK_SIZE = 128 << 10,
     BACKUP_BUF_MAX = 4 << 20,
 };
 
@@ -151,7 +151,7 @@ static void change_done(struct tt_change_op *op)
 {
     struct change *change = op->ctx;
     struct api_request *rq = change->rq;
-    change->worker->ops_out--;
+    change->worker->ops_in_flight--;
     if (rq) {
         rq->op = NULL;
         if (op->code == TT_OK) {
@@ -207,7 +207,7 @@ static int find_member(struct api_request *rq, struct change *change, struct tt_
 
 /* Revokes a member's certificates in the log entry that removes it, so that it cannot act as a
  * member afterwards. */
-static int revoke_with_it(struct api_request *rq, struct change *change, struct tt_err *err)
+static int add_revocation(struct api_request *rq, struct change *change, struct tt_err *err)
 {
     char id[TT_REVOCATION_ID_SIZE];
     tt_revocation_id(TT_IDENTITY_SERVER, change->op.member.name, id);
@@ -231,7 +231,7 @@ static int read_change(struct api_request *rq, struct change *change, struct tt_
     int r = api_body_json(rq, &json, err);
     if (r == TT_OK && tt_str_trim(json).len > 0) {
         yyjson_mut_doc *doc = NULL;
-        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
         root = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
     }
     if (r) {
@@ -254,7 +254,7 @@ static int read_change(struct api_request *rq, struct change *change, struct tt_
     if (r == TT_OK && needs_id && member->id == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "specify the member by name or id");
     }
-    return r == TT_OK && change->op.kind == TT_CHANGE_REMOVE ? revoke_with_it(rq, change, err) : r;
+    return r == TT_OK && change->op.kind == TT_CHANGE_REMOVE ? add_revocation(rq, change, err) : r;
 }
 
 static int start_change(struct api_request *rq, enum tt_change_kind kind, struct tt_err *err)
@@ -282,7 +282,7 @@ static int start_change(struct api_request *rq, enum tt_change_kind kind, struct
         change_free(change);
         return TT_FAIL(err, r, "the change could not be submitted");
     }
-    worker->ops_out++;
+    worker->ops_in_flight++;
     rq->op = change;
     rq->cleanup = change_cleanup;
     return TT_OK;
@@ -317,7 +317,7 @@ static int handle_snapshot(struct api_request *rq, struct tt_err *err)
 
 struct backup_op {
     struct tt_snapshot_writer *writer; /* Owned; NULL after cleanup. Pins the version until the end, because freeing rows would stall the worker. */
-    struct tt_buf piece;               /* encoded but not yet accepted by the stream */
+    struct tt_buf chunk;               /* encoded but not yet accepted by the stream */
     bool ended;                        /* chunk is the last one */
 };
 
@@ -326,15 +326,15 @@ static void backup_cleanup(struct api_request *rq)
     struct backup_op *op = rq->op;
     tt_snapshot_writer_free(op->writer);
     op->writer = NULL;
-    tt_buf_fini(&op->piece);
+    tt_buf_fini(&op->chunk);
 }
 
 static void backup_pump(struct api_request *rq)
 {
     struct backup_op *op = rq->op;
     for (;;) {
-        if (op->piece.len > 0) {
-            struct tt_http_part part = {.bytes = tt_buf_view(&op->piece)};
+        if (op->chunk.len > 0) {
+            struct tt_http_part part = {.bytes = tt_buf_view(&op->chunk)};
             int r = tt_http_stream_write(rq->ex, &part, 1);
             if (r == TT_EBUSY) {
                 return;
@@ -343,14 +343,14 @@ static void backup_pump(struct api_request *rq)
                 api_stream_abort(rq);
                 return;
             }
-            tt_buf_reset(&op->piece);
+            tt_buf_reset(&op->chunk);
         }
         if (op->ended) {
             api_stream_end(rq);
             return;
         }
-        if (tt_snapshot_writer_next(op->writer, BACKUP_PIECE_SIZE, &op->piece, &op->ended, NULL) ||
-            !tt_buf_ok(&op->piece)) {
+        if (tt_snapshot_writer_next(op->writer, BACKUP_CHUNK_SIZE, &op->chunk, &op->ended, NULL) ||
+            !tt_buf_ok(&op->chunk)) {
             api_stream_abort(rq);
             return;
         }
@@ -374,7 +374,7 @@ static int backup_from(struct api_request *rq, struct tt_version *version, struc
     }
     memset(op, 0, sizeof *op);
     op->writer = tt_snapshot_writer_new(version);
-    tt_buf_init(&op->piece, BACKUP_BUF_MAX);
+    tt_buf_init(&op->chunk, BACKUP_BUF_MAX);
     rq->op = op;
     rq->cleanup = backup_cleanup;
     api_stream_begin(rq, "application/octet-stream", backup_drained);

@@ -21,7 +21,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_openapi_v2_feature,
     &api_health_feature,
     &api_cluster_feature,
-    &api_raise_feature,
+    &api_upgrade_feature,
     &api_join_feature,
     &api_revoke_feature,
     &api_plan_feature,

@@ -12,7 +12,7 @@
 #include "api/serve/worker.h"
 #include "base/json.h"
 
-int api_raise_level(const struct tt_cluster_status *status, uint32_t *ret_level, struct tt_err *err)
+int api_upgrade_level(const struct tt_cluster_status *status, uint32_t *ret_level, struct tt_err *err)
 {
     uint32_t level = UINT32_MAX;
     if (status->state != TT_STATE_LEADER) {
@@ -35,55 +35,55 @@ int api_raise_level(const struct tt_cluster_status *status, uint32_t *ret_level,
     return TT_OK;
 }
 
-struct raise {
+struct upgrade {
     uint32_t before; /* current level */
     uint32_t after;  /* target level */
 };
 
-static void answer(struct api_request *rq, const struct raise *raise)
+static void respond(struct api_request *rq, const struct upgrade *upgrade)
 {
     struct tt_json_writer w;
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
     tt_json_begin(&w, buf);
     tt_json_object(&w, NULL);
-    tt_json_u64(&w, "before", raise->before);
-    tt_json_u64(&w, "featureLevel", raise->after);
+    tt_json_u64(&w, "before", upgrade->before);
+    tt_json_u64(&w, "featureLevel", upgrade->after);
     tt_json_object_end(&w);
     api_respond_json(rq, 200, tt_buf_view(buf));
 }
 
-static int raised(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
+static int on_committed(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
 {
     if (outcome->code) {
         return TT_FAIL(err, outcome->code, "the feature level could not be committed");
     }
-    answer(rq, rq->op);
+    respond(rq, rq->op);
     return TT_OK;
 }
 
-static int handle_raise(struct api_request *rq, struct tt_err *err)
+static int handle_upgrade(struct api_request *rq, struct tt_err *err)
 {
     struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
-    struct raise *raise = tt_arena_alloc(rq->arena, sizeof *raise);
-    if (!status || !raise) {
+    struct upgrade *upgrade = tt_arena_alloc(rq->arena, sizeof *upgrade);
+    if (!status || !upgrade) {
         return api_no_memory(err);
     }
     struct tt_cluster *cluster = rq->worker->api->config.cluster;
     cluster->status(cluster, status);
-    raise->before = status->feature_level;
-    int r = api_raise_level(status, &raise->after, err);
-    if (r == TT_OK && raise->after == raise->before) {
-        answer(rq, raise);
+    upgrade->before = status->feature_level;
+    int r = api_upgrade_level(status, &upgrade->after, err);
+    if (r == TT_OK && upgrade->after == upgrade->before) {
+        respond(rq, upgrade);
     } else if (r == TT_OK) {
-        rq->op = raise;
-        api_propose(rq, tt_command_feature_level(raise->after), raised);
+        rq->op = upgrade;
+        api_propose(rq, tt_command_feature_level(upgrade->after), on_committed);
     }
     return r;
 }
 
 static const struct api_route routes[] = {
-    {"/tutti/v1/cluster/raise", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_raise},
+    {"/tutti/v1/cluster/raise", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_upgrade},
 };
-const struct api_feature api_raise_feature = {.name = "raising the feature level",
+const struct api_feature api_upgrade_feature = {.name = "raising the feature level",
                                               API_ROUTES(routes)};

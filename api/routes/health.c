@@ -32,11 +32,11 @@ static bool is_disk_short(const struct tt_cluster_status *status)
     return self != NULL && self->disk_short;
 }
 
-static void write_rules(const struct api_request *rq, bool ruled, struct tt_buf *buf)
+static void write_rbac_check(const struct api_request *rq, bool has_rbac, struct tt_buf *buf)
 {
-    if (rq->query.verbose || !ruled) {
-        tt_buf_printf(buf, "[%s]rules: roles and bindings are %s\n", ruled ? "+" : "-",
-                      ruled ? "known" : "being compiled");
+    if (rq->query.verbose || !has_rbac) {
+        tt_buf_printf(buf, "[%s]rules: roles and bindings are %s\n", has_rbac ? "+" : "-",
+                      has_rbac ? "known" : "being compiled");
     }
 }
 
@@ -57,14 +57,14 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
     cluster->status(cluster, status);
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
-    bool ruled = api_rules_are_known(rq->worker->api);
-    bool led = is_ready(status);
-    bool ready = led && ruled;
+    bool has_rbac = api_rbac_is_current(rq->worker->api);
+    bool has_leader = is_ready(status);
+    bool ready = has_leader && has_rbac;
     if (status->removed_index != 0) {
         tt_buf_printf(buf, "[-]membership: " API_REMOVED "\n", status->removed_index);
     }
-    if (rq->query.verbose || !led) {
-        tt_buf_printf(buf, "[%s]raft: %s, leader %s\n", led ? "+" : "-",
+    if (rq->query.verbose || !has_leader) {
+        tt_buf_printf(buf, "[%s]raft: %s, leader %s\n", has_leader ? "+" : "-",
                       tt_server_state_name(status->state), status->leader_id ? "known" : "unknown");
     }
     if (is_disk_short(status)) { /* still ready: it can read, delete and vote */
@@ -72,7 +72,7 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
                       "[!]disk: only %" PRIu64 " MiB free, too little to store new objects\n",
                       status->disk_free >> 20);
     }
-    write_rules(rq, ruled, buf);
+    write_rbac_check(rq, has_rbac, buf);
     tt_buf_c(buf, ready ? "ok" : "not ready\n");
     api_respond_typed(rq, ready ? 200 : 503, "text/plain; charset=utf-8", tt_buf_view(buf));
     return TT_OK;
@@ -81,7 +81,7 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
 /* ---- metrics ---- */
 
 /* Visits each worker's thread to add its counters, then returns to the origin. */
-struct gathering {
+struct collector {
     struct tt_msg msg;            /* passed from worker to worker */
     struct tt_api_worker *origin; /* the request's worker; responds and frees */
     struct api_request *rq;       /* NULL after the client disconnects */
@@ -144,9 +144,9 @@ static void write_raft(struct tt_buf *buf, struct tt_cluster *cluster)
                 self != NULL && self->role == TT_ROLE_VOTER);
 }
 
-static void answer(struct gathering *gathering)
+static void respond_metrics(struct collector *collector)
 {
-    struct api_request *rq = gathering->rq;
+    struct api_request *rq = collector->rq;
     const struct tt_api_config *config = &rq->worker->api->config;
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
@@ -154,7 +154,7 @@ static void answer(struct gathering *gathering)
                   "# HELP tutti_build_info Version of this server.\n"
                   "# TYPE tutti_build_info gauge\ntutti_build_info{version=\"%s\"} 1\n",
                   config->version);
-    api_metrics_write(buf, &gathering->sum);
+    api_metrics_write(buf, &collector->sum);
     write_store(buf, config->store);
     write_raft(buf, config->cluster);
     if (config->write_metrics != NULL) {
@@ -170,60 +170,60 @@ static void answer(struct gathering *gathering)
 
 static void visit(struct tt_msg *msg);
 
-static void forward(struct gathering *gathering)
+static void forward(struct collector *collector)
 {
-    struct tt_api *api = gathering->origin->api;
-    while (gathering->next < api->worker_count) {
-        struct tt_api_worker *worker = api->workers[gathering->next];
-        gathering->msg = (struct tt_msg){.run = visit};
-        if (tt_mailbox_post_answer(tt_loop_mailbox(worker->loop), &gathering->msg) == TT_OK) {
+    struct tt_api *api = collector->origin->api;
+    while (collector->next < api->worker_count) {
+        struct tt_api_worker *worker = api->workers[collector->next];
+        collector->msg = (struct tt_msg){.run = visit};
+        if (tt_mailbox_post_response(tt_loop_mailbox(worker->loop), &collector->msg) == TT_OK) {
             return;
         }
-        gathering->next++; /* that worker has stopped */
+        collector->next++; /* that worker has stopped */
     }
-    gathering->next = UINT32_MAX;
-    gathering->msg = (struct tt_msg){.run = visit};
-    if (tt_mailbox_post_answer(tt_loop_mailbox(gathering->origin->loop), &gathering->msg)) {
-        tt_free(gathering); /* the origin has stopped, so no request is waiting */
+    collector->next = UINT32_MAX;
+    collector->msg = (struct tt_msg){.run = visit};
+    if (tt_mailbox_post_response(tt_loop_mailbox(collector->origin->loop), &collector->msg)) {
+        tt_free(collector); /* the origin has stopped, so no request is waiting */
     }
 }
 
 static void visit(struct tt_msg *msg)
 {
-    struct gathering *gathering = TT_CONTAINER_OF(msg, struct gathering, msg);
-    struct tt_api *api = gathering->origin->api;
-    if (gathering->next == UINT32_MAX) {
-        gathering->origin->ops_out--;
-        if (gathering->rq) {
-            answer(gathering);
+    struct collector *collector = TT_CONTAINER_OF(msg, struct collector, msg);
+    struct tt_api *api = collector->origin->api;
+    if (collector->next == UINT32_MAX) {
+        collector->origin->ops_in_flight--;
+        if (collector->rq) {
+            respond_metrics(collector);
         }
-        tt_free(gathering);
+        tt_free(collector);
         return;
     }
-    struct tt_api_worker *worker = api->workers[gathering->next];
-    api_metrics_add(&gathering->sum, &worker->metrics);
-    gathering->next++;
-    forward(gathering);
+    struct tt_api_worker *worker = api->workers[collector->next];
+    api_metrics_add(&collector->sum, &worker->metrics);
+    collector->next++;
+    forward(collector);
 }
 
 static void metrics_cleanup(struct api_request *rq)
 {
-    struct gathering *gathering = rq->op;
-    if (gathering) {
-        gathering->rq = NULL;
+    struct collector *collector = rq->op;
+    if (collector) {
+        collector->rq = NULL;
     }
 }
 
 static int handle_metrics(struct api_request *rq, struct tt_err *err)
 {
     (void)err;
-    struct gathering *gathering = TT_NEW(struct gathering);
-    gathering->origin = rq->worker;
-    gathering->rq = rq;
-    rq->op = gathering;
+    struct collector *collector = TT_NEW(struct collector);
+    collector->origin = rq->worker;
+    collector->rq = rq;
+    rq->op = collector;
     rq->cleanup = metrics_cleanup;
-    rq->worker->ops_out++;
-    forward(gathering);
+    rq->worker->ops_in_flight++;
+    forward(collector);
     return TT_OK;
 }
 

@@ -31,14 +31,14 @@ static int find_rows(struct api_request *rq, struct tt_version *version, yyjson_
         return r;
     }
     tt_key_prefix_end(tt_buf_view(&from), &to);
-    size_t most = tt_version_count_range(version, tt_buf_view(&from), tt_buf_view(&to));
-    ret->items = tt_arena_alloc(rq->arena, (most + 1) * sizeof(const struct tt_item *));
+    size_t count_max = tt_version_count_range(version, tt_buf_view(&from), tt_buf_view(&to));
+    ret->items = tt_arena_alloc(rq->arena, (count_max + 1) * sizeof(const struct tt_item *));
     if (ret->items == NULL) {
         return api_no_memory(err);
     }
     r = tt_scan_new(version, tt_buf_view(&from), tt_buf_view(&to), 0, &ret->scan, err);
     for (const struct tt_item *item;
-         r == TT_OK && ret->count < most && (item = tt_scan_next(ret->scan)) != NULL;) {
+         r == TT_OK && ret->count < count_max && (item = tt_scan_next(ret->scan)) != NULL;) {
         ret->items[ret->count++] = item;
     }
     return r;
@@ -72,7 +72,7 @@ static int write_rows(struct api_request *rq, struct tt_version *version, yyjson
     uint64_t from = page->from == 0 && page->is_reverse ? UINT64_MAX : page->from;
     size_t at = has_any ? row_of(&rows, from) : 0;
     while (has_any && r == TT_OK && at < rows.count && page->next == 0) {
-        r = tt_journal_tell(&rq->worker->text, rows.items[at]->value.bytes, execution, page,
+        r = tt_journal_expand(&rq->worker->text, rows.items[at]->value.bytes, execution, page,
                             rq->worker->scratch, err);
         tt_arena_reset(rq->worker->scratch);
         at = page->is_reverse ? at - 1 : at + 1; /* decrementing 0 wraps, which ends the loop */
@@ -93,7 +93,7 @@ static int read_execution(struct api_request *rq, struct tt_version *version, yy
     return r;
 }
 
-static int answer_history(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int respond_history(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_buf *out = &rq->worker->text;
     struct tt_str token = rq->query.continue_token;
@@ -143,7 +143,7 @@ static const struct tt_item *find_machine(struct api_request *rq, struct tt_vers
     yyjson_doc *doc = NULL;
     if (item != NULL && item->mod_revision >= revision &&
         tt_json_read(rq->arena, item->value.bytes, &doc, NULL) == TT_OK &&
-        tt_workflow_since(yyjson_doc_get_root(doc), item->mod_revision) <= revision) {
+        tt_workflow_spec_revision(yyjson_doc_get_root(doc), item->mod_revision) <= revision) {
         return item;
     }
     struct tt_str id = tt_journal_machine_row(rq->arena, &ref, revision);
@@ -153,13 +153,13 @@ static const struct tt_item *find_machine(struct api_request *rq, struct tt_vers
                : NULL;
 }
 
-static int answer_machine(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int respond_machine(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     yyjson_val *execution;
     int r = read_execution(rq, version, &execution, err);
-    bool is_own = r == TT_OK && tt_json_get_str(execution, "spec.definition").len > 0;
+    bool is_inline = r == TT_OK && tt_json_get_str(execution, "spec.definition").len > 0;
     const struct tt_item *item = r != TT_OK ? NULL
-                                 : is_own   ? tt_version_get(version, rq->key)
+                                 : is_inline   ? tt_version_get(version, rq->key)
                                             : find_machine(rq, version, execution);
     if (r != TT_OK) {
         return r;
@@ -176,14 +176,14 @@ static int answer_machine(struct api_request *rq, struct tt_version *version, st
 static int handle_history(struct api_request *rq, struct tt_err *err)
 {
     (void)err;
-    api_read_version(rq, answer_history);
+    api_read_version(rq, respond_history);
     return TT_OK;
 }
 
 static int handle_machine(struct api_request *rq, struct tt_err *err)
 {
     (void)err;
-    api_read_version(rq, answer_machine);
+    api_read_version(rq, respond_machine);
     return TT_OK;
 }
 

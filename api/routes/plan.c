@@ -22,7 +22,7 @@ enum { PLAN_MEMORY_MAX = 64 << 20 };
 struct planning {
     struct api_request *rq;        /* borrowed */
     struct tt_admission admission; /* reused for each object */
-    struct tt_forecast *forecast;  /* borrowed; its arena holds the plan */
+    struct tt_preview *preview;  /* borrowed; its arena holds the plan */
 };
 /* A plan that is waiting for previews. Also allocated in the preview's arena. */
 struct pending {
@@ -39,18 +39,18 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
            TT_OK;
 }
 
-static int ask(struct planning *planning, const struct tt_object_ref *ref, const char *verb,
+static int authorize_verb(struct planning *planning, const struct tt_object_ref *ref, const char *verb,
                struct tt_err *err)
 {
     bool is_create = strcmp(verb, "create") == 0;
-    const struct tt_rbac_request question = {.verb = tt_str_c(verb),
+    const struct tt_rbac_request request = {.verb = tt_str_c(verb),
                                              .group = ref->group,
                                              .resource = ref->resource,
                                              .subresource = TT_STR(""),
                                              .ns = ref->ns,
                                              .name = is_create ? TT_STR("") : ref->name};
     planning->admission.compare_count = 0; /* no write depends on the compares */
-    return tt_admission_may(&planning->admission, &question)
+    return tt_admission_allows(&planning->admission, &request)
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN, "you need permission to %s %.*s%s%.*s", verb,
                          TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "",
@@ -59,7 +59,7 @@ static int ask(struct planning *planning, const struct tt_object_ref *ref, const
 
 static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
 {
-    return ask(ctx, ref, "get", err);
+    return authorize_verb(ctx, ref, "get", err);
 }
 
 /* Authorizes a planned write, including the extra permissions that roles and stacks require. An
@@ -73,8 +73,8 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                                       kind->namespaced ? tt_object_namespace(&object) : TT_STR(""),
                                       tt_object_name(&object)};
     const char *verb = write->is_changing && write->old ? "update" : "create";
-    bool may = !write->is_changing && ask(planning, &ref, "update", NULL) == TT_OK;
-    int r = may ? TT_OK : ask(planning, &ref, verb, err);
+    bool is_allowed = !write->is_changing && authorize_verb(planning, &ref, "update", NULL) == TT_OK;
+    int r = is_allowed ? TT_OK : authorize_verb(planning, &ref, verb, err);
     if (!r && admission_plugin_applies(&admission_roles_plugin, kind)) {
         r = admission_roles_plugin.on_create(&planning->admission, &object, err);
     }
@@ -83,17 +83,17 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
                : admission_stack_edit(&planning->admission, &object, write->old, write->edit, err);
 }
 
-static int foresee(void *ctx, const struct tt_step *step, yyjson_mut_val *line, struct tt_err *err)
+static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_mut_val *line, struct tt_err *err)
 {
     const struct planning *planning = ctx;
-    struct tt_forecaster *forecaster = planning->rq->worker->api->config.forecaster;
-    const struct tt_forecast_subject about = {.version = planning->admission.version,
-                                              .kind = step->part->kind,
-                                              .ref = &step->part->ref,
+    struct tt_previewer *previewer = planning->rq->worker->api->config.previewer;
+    const struct tt_preview_subject subject = {.version = planning->admission.version,
+                                              .kind = step->resource->kind,
+                                              .ref = &step->resource->ref,
                                               .stored = step->stored,
-                                              .wanted = step->wanted.root,
+                                              .desired = step->desired.root,
                                               .line = line};
-    return forecaster ? forecaster->add(forecaster, planning->forecast, &about, err) : TT_OK;
+    return previewer ? previewer->add(previewer, planning->preview, &subject, err) : TT_OK;
 }
 
 static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_err *err)
@@ -170,57 +170,57 @@ static bool amend(const struct pending *pending, yyjson_mut_val *line, struct tt
 {
     yyjson_mut_val *summary = yyjson_mut_obj_get(pending->plan, "summary");
     struct tt_str before = tt_json_mut_get_str(line, "action");
-    yyjson_mut_val *was = tt_json_member(summary, before), *is = tt_json_member(summary, action);
-    int64_t was_count = 0, is_count = 0;
+    yyjson_mut_val *old_entry = tt_json_member(summary, before), *new_entry = tt_json_member(summary, action);
+    int64_t old_count = 0, new_count = 0;
     bool ok = why.len == 0 || tt_json_put_str(pending->doc, line, TT_STR("why"), why);
-    if (!ok || !is || !tt_json_mut_to_i64(was, &was_count) || !tt_json_mut_to_i64(is, &is_count) ||
-        was == is) {
+    if (!ok || !new_entry || !tt_json_mut_to_i64(old_entry, &old_count) || !tt_json_mut_to_i64(new_entry, &new_count) ||
+        old_entry == new_entry) {
         return ok;
     }
-    return tt_json_put_i64(pending->doc, summary, before, was_count - 1) &&
-           tt_json_put_i64(pending->doc, summary, action, is_count + 1) &&
+    return tt_json_put_i64(pending->doc, summary, before, old_count - 1) &&
+           tt_json_put_i64(pending->doc, summary, action, new_count + 1) &&
            tt_json_put_str(pending->doc, line, TT_STR("action"), action);
 }
 
-static bool add_part(const struct pending *pending, struct tt_arena *arena,
-                     const struct tt_forecast_part *part)
+static bool merge_preview(const struct pending *pending, struct tt_arena *arena,
+                     const struct tt_preview_item *item)
 {
     yyjson_doc *doc = NULL;
-    if (part->is_answered && part->code == TT_EINVALID) {
-        return amend(pending, part->line, TT_STR("refuse"), part->text);
+    if (item->has_response && item->code == TT_EINVALID) {
+        return amend(pending, item->line, TT_STR("refuse"), item->text);
     }
-    if (!part->is_answered || part->code != TT_OK) {
+    if (!item->has_response || item->code != TT_OK) {
         const char *why = tt_arena_printf(
             arena, "cannot preview this change: %.*s",
-            TT_STR_ARG(part->is_answered ? part->text : TT_STR("timed out waiting for a response")));
-        return why && amend(pending, part->line, TT_STR(""), tt_str_c(why));
+            TT_STR_ARG(item->has_response ? item->text : TT_STR("timed out waiting for a response")));
+        return why && amend(pending, item->line, TT_STR(""), tt_str_c(why));
     }
-    if (tt_json_read(arena, part->text, &doc, NULL) != TT_OK) {
+    if (tt_json_read(arena, item->text, &doc, NULL) != TT_OK) {
         return false;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
-    return amend(pending, part->line, tt_json_get_str(root, "action"),
+    return amend(pending, item->line, tt_json_get_str(root, "action"),
                  tt_json_get_str(root, "why"));
 }
 
-static void foreseen(struct tt_forecast *forecast)
+static void on_preview_done(struct tt_preview *preview)
 {
-    const struct pending *pending = forecast->ctx;
+    const struct pending *pending = preview->ctx;
     struct api_request *rq = pending->rq;
     struct tt_err err;
     bool ok = true;
     tt_err_init(&err);
-    for (const struct tt_forecast_part *part = forecast->first; rq && part; part = part->next) {
-        ok = ok && add_part(pending, forecast->arena, part);
+    for (const struct tt_preview_item *item = preview->first; rq && item; item = item->next) {
+        ok = ok && merge_preview(pending, preview->arena, item);
     }
     if (rq) {
         rq->op = NULL;
-        int r = forecast->is_refused ? TT_FAIL(&err, TT_EBUSY, "you have too many plans in progress")
+        int r = preview->is_rejected ? TT_FAIL(&err, TT_EBUSY, "you have too many plans in progress")
                 : ok                 ? respond(rq, pending->plan, &err)
                                      : api_no_memory(&err);
         api_settle(rq, r, &err);
     }
-    tt_forecast_free(forecast);
+    tt_preview_free(preview);
 }
 
 static void cleanup(struct api_request *rq)
@@ -232,28 +232,28 @@ static void cleanup(struct api_request *rq)
 }
 
 /* Submits the preview. Takes ownership of it, even on failure. */
-static int ask_others(struct api_request *rq, struct tt_forecast *forecast, yyjson_mut_doc *doc,
+static int submit_preview(struct api_request *rq, struct tt_preview *preview, yyjson_mut_doc *doc,
                       yyjson_mut_val *plan, struct tt_err *err)
 {
-    struct tt_forecaster *forecaster = rq->worker->api->config.forecaster;
-    struct pending *pending = tt_arena_alloc(forecast->arena, sizeof *pending);
+    struct tt_previewer *previewer = rq->worker->api->config.previewer;
+    struct pending *pending = tt_arena_alloc(preview->arena, sizeof *pending);
     struct tt_str user = rq->subject.actor;
-    const char *copy = tt_arena_strndup(forecast->arena, user.ptr, user.len);
+    const char *copy = tt_arena_strndup(preview->arena, user.ptr, user.len);
     if (!pending || !copy) {
-        tt_forecast_free(forecast);
+        tt_preview_free(preview);
         return api_no_memory(err);
     }
     *pending = (struct pending){.rq = rq, .doc = doc, .plan = plan};
-    forecast->user = tt_str(copy, user.len);
-    forecast->reply = tt_loop_mailbox(rq->worker->loop);
-    forecast->done = foreseen;
-    forecast->ctx = pending;
+    preview->user = tt_str(copy, user.len);
+    preview->reply = tt_loop_mailbox(rq->worker->loop);
+    preview->done = on_preview_done;
+    preview->ctx = pending;
     rq->op = pending;
     rq->cleanup = cleanup;
-    int r = forecaster->ask(forecaster, forecast);
+    int r = previewer->submit(previewer, preview);
     if (r) {
         rq->op = NULL;
-        tt_forecast_free(forecast);
+        tt_preview_free(preview);
         return TT_FAIL(err, r, "too many plans are in progress");
     }
     return TT_OK;
@@ -262,7 +262,7 @@ static int ask_others(struct api_request *rq, struct tt_forecast *forecast, yyjs
 /* ---- planning ---- */
 
 /* Computes the plan and responds. Takes ownership of the preview, even on failure. */
-static int answer(struct api_request *rq, struct tt_version *version, struct tt_forecast *forecast,
+static int plan_and_respond(struct api_request *rq, struct tt_version *version, struct tt_preview *preview,
                   struct tt_err *err)
 {
     struct tt_arena *scratch = rq->worker->scratch;
@@ -270,12 +270,12 @@ static int answer(struct api_request *rq, struct tt_version *version, struct tt_
                                 .admission = {.version = version,
                                               .arena = scratch,
                                               .subject = &rq->subject,
-                                              .rbac = api_rules_of(rq->worker),
+                                              .rbac = api_rbac_index(rq->worker),
                                               .kinds = rq->kinds},
-                                .forecast = forecast};
+                                .preview = preview};
     yyjson_val *body = NULL;
     yyjson_mut_val *plan = NULL;
-    yyjson_mut_doc *doc = tt_json_new(forecast->arena);
+    yyjson_mut_doc *doc = tt_json_new(preview->arena);
     int r = doc ? read_body(rq, &body, err) : api_no_memory(err);
     r = r ? r : check_body(body, err);
     struct tt_str ns = tt_json_get_str(body, "namespace");
@@ -284,32 +284,32 @@ static int answer(struct api_request *rq, struct tt_version *version, struct tt_
                                           .ns = ns.len > 0 ? ns : TT_STR("default"),
                                           .objects = yyjson_obj_get(body, "objects"),
                                           .stacks = yyjson_obj_get(body, "stacks"),
-                                          .is_whole = yyjson_is_true(yyjson_obj_get(body, "whole")),
+                                          .is_full = yyjson_is_true(yyjson_obj_get(body, "whole")),
                                           .text = text_of,
                                           .may_read = may_read,
                                           .admit = admit,
-                                          .foresee = foresee,
+                                          .preview = add_preview,
                                           .ctx = &planning};
-    r = r ? r : tt_plan_make(&source, doc, &plan, err);
+    r = r ? r : tt_plan_create(&source, doc, &plan, err);
     if (!r &&
         !tt_json_put_i64(doc, plan, TT_STR("revision"), (int64_t)tt_version_revision(version))) {
         r = api_no_memory(err);
     }
-    if (!r && forecast->first) {
-        return ask_others(rq, forecast, doc, plan, err);
+    if (!r && preview->first) {
+        return submit_preview(rq, preview, doc, plan, err);
     }
     r = r ? r : respond(rq, plan, err);
-    tt_forecast_free(forecast);
+    tt_preview_free(preview);
     return r;
 }
 
-static int make_plan(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int start_plan(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_arena *scratch = rq->worker->scratch;
     tt_arena_reset(scratch);
     tt_arena_hold_secret(scratch);
-    struct tt_forecast *forecast = tt_forecast_new(PLAN_MEMORY_MAX);
-    int r = forecast ? answer(rq, version, forecast, err) : api_no_memory(err);
+    struct tt_preview *preview = tt_preview_new(PLAN_MEMORY_MAX);
+    int r = preview ? plan_and_respond(rq, version, preview, err) : api_no_memory(err);
     tt_arena_reset(scratch);
     return r;
 }
@@ -317,8 +317,8 @@ static int make_plan(struct api_request *rq, struct tt_version *version, struct 
 static int handle_plan(struct api_request *rq, struct tt_err *err)
 {
     (void)err;
-    rq->by_rules = true; /* the plan's content depends on the user's permissions */
-    api_barrier(rq, make_plan);
+    rq->uses_rbac = true; /* the plan's content depends on the user's permissions */
+    api_barrier(rq, start_plan);
     return TT_OK;
 }
 

@@ -17,7 +17,7 @@ static void publish(struct tt_api_worker *worker)
     struct tt_version *version = tt_store_version(worker->api->config.store);
     api_features_publish(worker, version);
     api_waiting_resume(worker, version, false);
-    api_rules_resume(worker);
+    api_rbac_resume(worker);
     api_revocations_refresh(worker, version);
     tt_version_unref(version);
 }
@@ -34,7 +34,7 @@ static void publish(struct tt_api_worker *worker)
  * false), so D's release and A's acquire order C before B. Nothing else is needed: a stale true
  * costs one extra poke, and requests that arrive while the flag is set also read a version after A.
  */
-static void note_interest(struct tt_api_worker *worker)
+static void update_interest(struct tt_api_worker *worker)
 {
     bool interested = worker->listeners > 0 || !tt_list_empty(&worker->waiting);
     /* Only this thread changes the flag. */
@@ -51,11 +51,11 @@ static void on_tick(uv_timer_t *handle);
 
 /* Slows the tick while there are no requests, since most of its work is for them. A revoked client
  * is still rejected at the next tick. */
-static void set_rest(struct tt_api_worker *worker, bool rests)
+static void set_idle(struct tt_api_worker *worker, bool is_idle)
 {
-    uint64_t every_ms = rests ? API_TICK_AT_REST_MS : API_TICK_MS;
-    if (rests != worker->rests) {
-        worker->rests = rests;
+    uint64_t every_ms = is_idle ? API_TICK_IDLE_MS : API_TICK_MS;
+    if (is_idle != worker->is_idle) {
+        worker->is_idle = is_idle;
         (void)uv_timer_start(&worker->tick, on_tick, every_ms, every_ms); /* fails only when closed */
     }
 }
@@ -79,10 +79,10 @@ static void on_turn(uv_prepare_t *handle)
     if (!tt_list_empty(&worker->barrier)) {
         api_reads_submit(worker);
     }
-    note_interest(worker);
+    update_interest(worker);
     clear_scratch(worker);
     if (worker->requests_open > 0) {
-        set_rest(worker, false);
+        set_idle(worker, false);
     }
 }
 
@@ -101,14 +101,14 @@ static void on_tick(uv_timer_t *handle)
     struct tt_version *version = tt_store_version(worker->api->config.store);
     api_features_tick(worker, version);
     api_waiting_resume(worker, version, true);
-    api_rules_follow(worker->api); /* retries if the pool was full */
-    api_rules_resume(worker);
+    api_rbac_refresh(worker->api); /* retries if the pool was full */
+    api_rbac_resume(worker);
     api_revocations_refresh(worker, version);
     api_guards_tick(worker, version);
     api_bearers_tick(worker, version);
     tt_version_unref(version);
     tt_http_server_expire(worker->server, tt_clock_wall_ms(worker->api->config.clock));
-    set_rest(worker, worker->requests_open == 0);
+    set_idle(worker, worker->requests_open == 0);
 }
 
 /* Runs on the writer's thread after a publication, and wakes only the interested workers (step D in
@@ -118,7 +118,7 @@ static void wake_workers(struct tt_store_listener *listener, uint64_t revision)
 {
     (void)revision;
     struct tt_api *api = TT_CONTAINER_OF(listener, struct tt_api, listener);
-    api_rules_follow(api);
+    api_rbac_refresh(api);
     for (uint32_t i = 0; i < api->worker_count; i++) {
         bool found = false; /* replaces false with false; leaves true */
         if (!atomic_compare_exchange_strong_explicit(&api->workers[i]->interested, &found, false,
@@ -138,7 +138,7 @@ struct tt_api *tt_api_new(const struct tt_api_config *config)
     api->started_ms = tt_clock_wall_ms(config->clock);
     api->listener.published = wake_workers;
     api_routing_init(&api->routing, config->features);
-    api_rules_init(api);
+    api_rbac_init(api);
     tt_store_listen(config->store, &api->listener);
     return api;
 }
@@ -149,7 +149,7 @@ void tt_api_free(struct tt_api *api)
         return;
     }
     tt_store_unlisten(api->config.store, &api->listener);
-    api_rules_fini(api);
+    api_rbac_fini(api);
     tt_free(api);
 }
 
@@ -179,7 +179,7 @@ static int open_servers(struct tt_api_worker *worker, const struct tt_api_worker
         .port = config->port,
         .limits = config->limits,
         .handler = {.request = api_on_request, .cancelled = api_on_cancelled, .ctx = worker},
-        .announced = api_on_announced,
+        .preauth = api_on_announced,
     };
     if (http.limits.response_backlog_max == 0) {
         http.limits.response_backlog_max = BACKLOG_MAX;
@@ -208,7 +208,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     worker->names = TT_NEW(struct api_names);
     tt_list_init(&worker->barrier);
     tt_list_init(&worker->waiting);
-    tt_list_init(&worker->unruled);
+    tt_list_init(&worker->awaiting_rbac);
     tt_list_init(&worker->free_batches);
     tt_list_init(&worker->free_proposals);
     tt_list_init(&worker->corked);
@@ -217,7 +217,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     tt_list_init(&worker->tunnels.requests);
     worker->tunnels.max = config->tunnels_max > 0 ? config->tunnels_max : TUNNELS_MAX;
     api_bearers_init(&worker->bearers);
-    tt_list_init(&worker->guards.ruled);
+    tt_list_init(&worker->guards.by_rbac);
     worker->scratch = tt_arena_new(API_SCRATCH_CHUNK_SIZE, API_SCRATCH_SIZE_MAX);
     tt_buf_init(&worker->key, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&worker->text, API_SCRATCH_SIZE_MAX);
@@ -277,10 +277,10 @@ void tt_api_worker_free(struct tt_api_worker *worker)
         return;
     }
     TT_ASSERT(worker->handles_open == 0);
-    api_rules_close(worker->api);
-    if (worker->ops_out > 0) {
+    api_rbac_close(worker->api);
+    if (worker->ops_in_flight > 0) {
         TT_LOG(TT_LOG_WARN, "api", "operations were still pending at shutdown",
-               TT_F_U64("count", worker->ops_out));
+               TT_F_U64("count", worker->ops_in_flight));
     }
     tt_http_server_free(worker->server);
     tt_http_server_free(worker->signed_server);

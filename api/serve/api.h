@@ -38,7 +38,7 @@ struct tt_api_config {
     struct tt_registry *registry;           /* each request uses a snapshot of it */
     struct tt_proposer *proposer;           /* for all writes except membership changes */
     struct tt_cluster *cluster;             /* read indexes, status, membership changes */
-    struct tt_forecaster *forecaster;       /* previews external effects for plans; may be NULL */
+    struct tt_previewer *previewer;       /* previews external effects for plans; may be NULL */
     const struct tt_clock *clock;           /* for deadlines, ages and timestamps */
     const struct tt_sealer *sealer;         /* if NULL, Secrets cannot be read or written */
     const struct tt_secret *seal_key;       /* encryption key text, for new servers; may be NULL */

@@ -3,7 +3,7 @@
 #include "api/serve/worker.h"
 #include "model/object/strategy.h"
 
-int api_authorise(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+int api_authorize(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_auth_request request = {
         .access = rq->path.access,
@@ -14,30 +14,30 @@ int api_authorise(struct api_request *rq, struct tt_version *version, struct tt_
         .subresource = rq->path.subresource,
         .ns = rq->path.ns,
         .name = rq->path.name,
-        .selector_name = api_selectors_demand(rq, "metadata.name"),
-        .selector_node = api_selectors_demand(rq, "spec.nodeName"),
+        .selector_name = api_selectors_exact(rq, "metadata.name"),
+        .selector_node = api_selectors_exact(rq, "spec.nodeName"),
     };
-    const struct tt_auth_basis basis = {version, api_rules_of(rq->worker)};
-    rq->judged_by = tt_rbac_revision(basis.rbac) + 1;
-    int r = rq->claims ? api_claims_judge(rq->claims, &basis, err) : TT_OK;
-    r = r ? r : tt_authorise(&rq->subject, &request, &basis, &rq->grant, err);
+    const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
+    rq->authorized_at = tt_rbac_revision(basis.rbac) + 1;
+    int r = rq->claims ? api_claims_authorize(rq->claims, &basis, err) : TT_OK;
+    r = r ? r : tt_authorize(&rq->subject, &request, &basis, &rq->grant, err);
     if (r) {
         rq->worker->metrics.denied++;
     }
     return r;
 }
 
-int api_rules_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+int api_rbac_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    if (rq->judged_by == 0 || rq->judged_by > tt_version_marked(version, TT_MARK_RIGHTS) ||
-        !rq->by_rules) {
+    if (rq->authorized_at == 0 || rq->authorized_at > tt_version_marked(version, TT_MARK_PERMISSIONS) ||
+        !rq->uses_rbac) {
         return TT_OK;
     }
-    return api_authorise(rq, version, err);
+    return api_authorize(rq, version, err);
 }
 
 bool api_guard_needed(const struct api_request *rq)
 {
     return rq->subject.kind == TT_SUBJECT_AGENT &&
-           tt_behaviour_of(rq->path.group, rq->path.resource)->agents == TT_AGENT_NEEDED;
+           tt_strategy_of(rq->path.group, rq->path.resource)->agents == TT_AGENT_REFERENCED;
 }

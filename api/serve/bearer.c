@@ -26,7 +26,7 @@ enum {
 
 struct api_bearer {
     uint32_t refs;                 /* held by the cache and by requests */
-    struct tt_list used;           /* in bearers.lru; self-linked after eviction */
+    struct tt_list lru;           /* in bearers.lru; self-linked after eviction */
     char digest[DIGEST_SIZE];      /* SHA-256 of the token; the cache key */
     struct tt_arena *arena;        /* owned; holds the strings below */
     struct tt_account_token token;
@@ -45,32 +45,32 @@ static void bearer_unref(struct api_bearer *bearer)
 
 void api_bearers_init(struct api_bearers *bearers)
 {
-    bearers->known = tt_map_new(API_BEARERS_MAX, NULL);
-    tt_list_init(&bearers->used);
+    bearers->cache = tt_map_new(API_BEARERS_MAX, NULL);
+    tt_list_init(&bearers->lru);
     tt_list_init(&bearers->requests);
 }
 
-static void forget(struct api_bearers *bearers, struct api_bearer *bearer)
+static void evict(struct api_bearers *bearers, struct api_bearer *bearer)
 {
-    tt_list_remove(&bearer->used);
-    (void)tt_map_remove(bearers->known, tt_str(bearer->digest, DIGEST_SIZE));
+    tt_list_remove(&bearer->lru);
+    (void)tt_map_remove(bearers->cache, tt_str(bearer->digest, DIGEST_SIZE));
     bearer_unref(bearer);
 }
 
 void api_bearers_fini(struct api_bearers *bearers)
 {
-    while (bearers->known && !tt_list_empty(&bearers->used)) {
-        forget(bearers, TT_CONTAINER_OF(bearers->used.next, struct api_bearer, used));
+    while (bearers->cache && !tt_list_empty(&bearers->lru)) {
+        evict(bearers, TT_CONTAINER_OF(bearers->lru.next, struct api_bearer, lru));
     }
-    tt_map_free(bearers->known);
+    tt_map_free(bearers->cache);
     tt_token_keys_free(bearers->keys);
 }
 
 /* ---- identity ---- */
 
-bool api_token_is_for_us(const struct tt_account_token *token)
+bool api_token_has_api_audience(const struct tt_account_token *token)
 {
-    return tt_account_token_is_for(token, token->issuer);
+    return tt_account_token_has_audience(token, token->issuer);
 }
 
 static void add_extra(struct tt_subject_extra *extra, uint32_t *count, const char *key,
@@ -173,9 +173,9 @@ static int confirm(struct tt_api_worker *worker, struct tt_version *version,
 
 /* Some clients support only basic authentication. It is accepted only on their routes, because a
  * browser sends saved passwords with cross-site requests. */
-static bool takes_passwords(const struct api_request *rq)
+static bool allows_basic_auth(const struct api_request *rq)
 {
-    return api_routing_takes_passwords(&rq->worker->api->routing, rq->http->path);
+    return api_routing_allows_basic_auth(&rq->worker->api->routing, rq->http->path);
 }
 
 /* Returns the password from base64(USER:PASSWORD). The user is ignored, because the token
@@ -199,7 +199,7 @@ static bool token_text(const struct api_request *rq, struct tt_str *ret_text)
         return false;
     }
     rest = tt_str_trim(rest);
-    if (tt_str_eq_nocase(scheme, TT_STR("basic")) && takes_passwords(rq)) {
+    if (tt_str_eq_nocase(scheme, TT_STR("basic")) && allows_basic_auth(rq)) {
         tt_arena_hold_secret(rq->arena);
         rest = password(rq->arena, rest);
     } else if (!tt_str_eq_nocase(scheme, TT_STR("bearer"))) {
@@ -209,17 +209,17 @@ static bool token_text(const struct api_request *rq, struct tt_str *ret_text)
     return rest.len > 0;
 }
 
-static int learn(struct api_request *rq, struct tt_version *version, struct tt_str text,
+static int verify_and_cache(struct api_request *rq, struct tt_version *version, struct tt_str text,
                  const char digest[DIGEST_SIZE], struct tt_err *err)
 {
     struct api_bearers *bearers = &rq->worker->bearers;
     struct api_bearer *bearer = TT_NEW(struct api_bearer);
     bearer->refs = 1;
-    tt_list_init(&bearer->used);
+    tt_list_init(&bearer->lru);
     memcpy(bearer->digest, digest, DIGEST_SIZE);
     bearer->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     int r = api_token_read(rq->worker, version, bearer->arena, text, &bearer->token, err);
-    if (r == TT_OK && !api_token_is_for_us(&bearer->token)) {
+    if (r == TT_OK && !api_token_has_api_audience(&bearer->token)) {
         r = TT_FAIL(err, TT_EUNAUTHORIZED,
                     "the bearer token has the wrong audience: expected %.*s",
                     TT_STR_ARG(bearer->token.issuer));
@@ -231,17 +231,17 @@ static int learn(struct api_request *rq, struct tt_version *version, struct tt_s
         bearer_unref(bearer);
         return r;
     }
-    if (tt_map_count(bearers->known) >= API_BEARERS_MAX) {
-        forget(bearers, TT_CONTAINER_OF(bearers->used.next, struct api_bearer, used));
+    if (tt_map_count(bearers->cache) >= API_BEARERS_MAX) {
+        evict(bearers, TT_CONTAINER_OF(bearers->lru.next, struct api_bearer, lru));
     }
-    r = tt_map_set(bearers->known, tt_str(bearer->digest, DIGEST_SIZE), bearer, err);
+    r = tt_map_set(bearers->cache, tt_str(bearer->digest, DIGEST_SIZE), bearer, err);
     TT_ASSERT(r == TT_OK); /* the cache has space and no such entry */
-    tt_list_push_back(&bearers->used, &bearer->used);
+    tt_list_push_back(&bearers->lru, &bearer->lru);
     rq->bearer = bearer;
     return TT_OK;
 }
 
-static int find(struct api_request *rq, struct tt_version *version, struct tt_str text,
+static int authenticate(struct api_request *rq, struct tt_version *version, struct tt_str text,
                 struct tt_err *err)
 {
     struct api_bearers *bearers = &rq->worker->bearers;
@@ -249,21 +249,21 @@ static int find(struct api_request *rq, struct tt_version *version, struct tt_st
     unsigned size = 0;
     int ok = EVP_Digest(text.ptr, text.len, (unsigned char *)digest, &size, EVP_sha256(), NULL);
     TT_ASSERT(ok == 1 && size == DIGEST_SIZE); /* SHA-256 over memory cannot fail */
-    struct api_bearer *known = tt_map_get(bearers->known, tt_str(digest, DIGEST_SIZE));
+    struct api_bearer *cached = tt_map_get(bearers->cache, tt_str(digest, DIGEST_SIZE));
     int r =
-        known ? confirm(rq->worker, version, known, err) : learn(rq, version, text, digest, err);
+        cached ? confirm(rq->worker, version, cached, err) : verify_and_cache(rq, version, text, digest, err);
     if (r) {
         return r;
     }
-    if (known) {
-        tt_list_remove(&known->used);
-        tt_list_push_back(&bearers->used, &known->used);
-        rq->bearer = known;
+    if (cached) {
+        tt_list_remove(&cached->lru);
+        tt_list_push_back(&bearers->lru, &cached->lru);
+        rq->bearer = cached;
     }
     rq->bearer->refs++;
     tt_list_push_back(&bearers->requests, &rq->bearer_link);
     rq->subject = rq->bearer->subject;
-    tt_http_know(rq->ex, rq->subject.actor);
+    tt_http_authenticate(rq->ex, rq->subject.actor);
     return TT_OK;
 }
 
@@ -275,7 +275,7 @@ int api_bearer_identify(struct api_request *rq, struct tt_version *version, stru
         return TT_FAIL(err, TT_EUNAUTHORIZED, "Unauthorized: only bearer tokens are supported");
     }
     TT_AUTO(tt_version) newest = version ? NULL : tt_store_version(rq->worker->api->config.store);
-    int r = find(rq, version ? version : newest, text, err);
+    int r = authenticate(rq, version ? version : newest, text, err);
     if (r == TT_ENOTFOUND && version) {
         r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */
     }

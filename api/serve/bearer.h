@@ -26,8 +26,8 @@ enum { API_BEARERS_MAX = 1024 }; /* cached per worker, with LRU eviction */
 enum { API_BEARER_RECHECK_MS = 500 };
 
 struct api_bearers {
-    struct tt_map *known;       /* struct api_bearer by digest; each retained */
-    struct tt_list used;        /* struct api_bearer; least recently used first */
+    struct tt_map *cache;       /* struct api_bearer by digest; each retained */
+    struct tt_list lru;        /* struct api_bearer; least recently used first */
     struct tt_list requests;    /* open requests with a token, by bearer_link */
     struct tt_token_keys *keys; /* owned; as of keys_revision; may be NULL */
     uint64_t keys_revision;     /* of the row that keys was read from */
@@ -61,13 +61,13 @@ int api_token_read(struct tt_api_worker *worker, struct tt_version *version, str
                    struct tt_str text, struct tt_account_token *ret_token,
                    struct tt_err *err) TT_MUST_USE;
 /* Reports whether the token's audiences include this API server. */
-bool api_token_is_for_us(const struct tt_account_token *token);
+bool api_token_has_api_audience(const struct tt_account_token *token);
 /* Builds the token's subject, which borrows from `token` and allocates in the arena. Returns false
  * if the arena is full. */
 bool api_token_subject(struct tt_arena *arena, const struct tt_account_token *token,
                        struct tt_subject *ret_subject) TT_MUST_USE;
 /* Decrypts and parses the key set in `item` (token_keys.c). */
-int api_token_keys_open(const struct tt_sealer *sealer, const struct tt_item *item,
+int api_token_keys_decrypt(const struct tt_sealer *sealer, const struct tt_item *item,
                         struct tt_token_keys **ret_keys, struct tt_err *err) TT_MUST_USE;
 /* Builds the encrypted put of a key set. Its data is allocated in the arena. */
 int api_token_keys_put(const struct tt_sealer *sealer, const struct tt_token_keys *keys,

@@ -4,7 +4,7 @@
 #include "api/serve/worker.h"
 #include "base/rng.h"
 
-void api_ask(struct api_request *rq, const struct tt_http_request *http)
+void api_subrequest(struct api_request *rq, const struct tt_http_request *http)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -17,13 +17,13 @@ void api_ask(struct api_request *rq, const struct tt_http_request *http)
     rq->op = NULL;
     rq->key = rq->status_name = rq->missing_ns = rq->expired_token = TT_STR("");
     rq->has_new_kinds = false;
-    rq->judged_by = 0;
+    rq->authorized_at = 0;
     rq->start_ns = tt_clock_ns(rq->worker->api->config.clock);
     tt_issues_init(&rq->warnings, rq->arena);
     api_settle(rq, api_serve(rq, &err), &err);
 }
 
-void api_tell(struct api_request *rq, int http_status, const char *content_type, struct tt_str body)
+void api_dialect_respond(struct api_request *rq, int http_status, const char *content_type, struct tt_str body)
 {
     char id[TT_UUID_TEXT_SIZE]; /* AWS clients expect a request ID and show it in errors */
     tt_uuid_v4(id);

@@ -18,19 +18,19 @@ struct api_dialect {
     int (*begin)(struct api_request *rq, struct tt_err *err);
     /* Receives the response to the last subrequest as an API client would, or an error from before
      * `begin`. It must send another subrequest or respond to the client. `body` is in the arena. */
-    void (*answer)(struct api_request *rq, int http_status, struct tt_str body);
+    void (*on_response)(struct api_request *rq, int http_status, struct tt_str body);
     void (*free)(void *state); /* frees the worker's dialect_state */
 };
 
 /* Serves `http` as a subrequest of `rq` and passes the result to `on_response`. The strings of
  * `http` must live as long as `rq`. */
-void api_ask(struct api_request *rq, const struct tt_http_request *http);
+void api_subrequest(struct api_request *rq, const struct tt_http_request *http);
 /* Resumes with the first version after `revision`, or with the current one after wait_ms. */
 void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
               int (*resume)(struct api_request *rq, struct tt_version *version,
                             struct tt_err *err));
 /* Responds to the client and ends the request. */
-void api_tell(struct api_request *rq, int http_status, const char *content_type,
+void api_dialect_respond(struct api_request *rq, int http_status, const char *content_type,
               struct tt_str body);
 
 /* Authenticates a signed request (signed.c). `version` and TT_ENOTFOUND are as for

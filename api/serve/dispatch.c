@@ -97,13 +97,13 @@ static int find_kind(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-static int first_authorisation(struct api_request *rq, struct tt_err *err)
+static int authorize_initial(struct api_request *rq, struct tt_err *err)
 {
     if (rq->subject.kind != TT_SUBJECT_AGENT) {
-        return api_authorise(rq, NULL, err);
+        return api_authorize(rq, NULL, err);
     }
     struct tt_version *version = tt_store_version(rq->worker->api->config.store);
-    int r = api_authorise(rq, version, err);
+    int r = api_authorize(rq, version, err);
     tt_version_unref(version);
     return r;
 }
@@ -113,11 +113,11 @@ static int resource_verb(struct api_request *rq, struct tt_err *err)
     int r = find_kind(rq, err);
     if (r == TT_OK && rq->fields) {
         r = tt_field_selector_check(rq->fields, rq->kind, err);
-        r = r || rq->kind->home == NULL
+        r = r || rq->kind->alias == NULL
                 ? r
-                : tt_field_selector_stored(rq->arena, rq->fields, rq->kind->home, &rq->fields, err);
+                : tt_field_selector_stored(rq->arena, rq->fields, rq->kind->alias, &rq->fields, err);
     }
-    if (r == TT_OK && !rq->path.is_passed_on) {
+    if (r == TT_OK && !rq->path.is_proxied) {
         r = negotiate(rq->http->accept, &rq->format, err);
     }
     if (r) {
@@ -143,14 +143,14 @@ static int prepare(struct api_request *rq, struct tt_err *err)
     const struct tt_http_request *http = rq->http;
     int r = api_path_parse(&rq->worker->api->routing, rq->arena, http->method, http->path,
                            &rq->path, err);
-    if (r == TT_OK && !rq->path.is_passed_on) {
+    if (r == TT_OK && !rq->path.is_proxied) {
         r = api_query_parse(rq->arena, http->query, &rq->query, err);
     }
     bool resource = r == TT_OK && api_path_is_resource(&rq->path);
     if (resource) {
         /* An upgrade starts a session, which read permission must not allow (path.c). */
-        bool is_act = rq->path.is_passed_on && http->upgrade.len > 0;
-        r = api_path_verb(&rq->path, is_act ? TT_HTTP_POST : http->method, rq->query.watch,
+        bool is_session = rq->path.is_proxied && http->upgrade.len > 0;
+        r = api_path_verb(&rq->path, is_session ? TT_HTTP_POST : http->method, rq->query.watch,
                           &rq->verb, err);
         r = r ? r : api_selectors_parse(rq, err);
     } else {
@@ -162,7 +162,7 @@ static int prepare(struct api_request *rq, struct tt_err *err)
         }
         return r;
     }
-    r = first_authorisation(rq, err);
+    r = authorize_initial(rq, err);
     if (r == TT_OK && resource) {
         r = resource_verb(rq, err);
     }
@@ -183,7 +183,7 @@ static int dispatch(struct api_request *rq, struct tt_err *err)
 }
 
 /* Takes a new registry snapshot, because a kind may have been defined since the request arrived. */
-static void renew_kinds(struct api_request *rq)
+static void refresh_kinds(struct api_request *rq)
 {
     api_kinds_put(rq->kinds_held);
     rq->kinds_held = api_kinds_get(rq->worker);
@@ -198,7 +198,7 @@ static void renew_kinds(struct api_request *rq)
 static int dispatch_confirmed(struct api_request *rq, struct tt_version *version,
                               struct tt_err *err)
 {
-    int r = api_authorise(rq, version, err);
+    int r = api_authorize(rq, version, err);
     if (r == TT_OK && api_path_is_resource(&rq->path)) {
         r = resource_verb(rq, err);
     }
@@ -212,13 +212,13 @@ static int dispatch_with_kinds(struct api_request *rq, struct tt_version *versio
     if (api_kinds_wait(rq, version, dispatch_with_kinds)) {
         return TT_OK;
     }
-    renew_kinds(rq);
+    refresh_kinds(rq);
     return dispatch_confirmed(rq, version, err);
 }
 
 bool api_kinds_defer(struct api_request *rq)
 {
-    if (rq->has_new_kinds || api_rules_are_known(rq->worker->api)) {
+    if (rq->has_new_kinds || api_rbac_is_current(rq->worker->api)) {
         return false;
     }
     api_barrier(rq, dispatch_with_kinds);
@@ -230,10 +230,10 @@ bool api_kinds_defer(struct api_request *rq)
 static bool must_confirm(const struct api_request *rq, int code)
 {
     if (code == TT_EFORBIDDEN) {
-        return rq->subject.kind == TT_SUBJECT_AGENT || rq->by_rules;
+        return rq->subject.kind == TT_SUBJECT_AGENT || rq->uses_rbac;
     }
     return code == TT_OK &&
-           (api_guard_needed(rq) || (rq->path.access == TT_ACCESS_ADMIN && rq->by_rules));
+           (api_guard_needed(rq) || (rq->path.access == TT_ACCESS_ADMIN && rq->uses_rbac));
 }
 
 int api_serve(struct api_request *rq, struct tt_err *err)
@@ -255,7 +255,7 @@ static int begin(struct api_request *rq, struct tt_err *err)
     if (rq->dialect) {
         return rq->dialect->begin(rq, err);
     }
-    api_name_note(rq->worker, tt_http_peer(rq->ex));
+    api_name_register(rq->worker, tt_http_peer(rq->ex));
     int r = api_impersonate(rq, err);
     return r ? r : api_serve(rq, err);
 }

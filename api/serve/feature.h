@@ -43,7 +43,7 @@ struct api_feature {
     size_t route_count;
     const struct api_operation *operations; /* see API_OPERATIONS */
     size_t operation_count;
-    bool takes_passwords; /* its routes accept a token as a Basic password */
+    bool allows_basic_auth; /* its routes accept a token as a Basic password */
     /* Every hook is optional. `state` is the result of `open`, or NULL without it. */
     int (*open)(struct tt_api_worker *worker, void **ret_state, struct tt_err *err);
     void (*publish)(void *state, struct tt_version *version); /* newest version; see api_worker_listen */

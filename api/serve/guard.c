@@ -26,7 +26,7 @@ static void mark_all(struct tt_list *requests)
     }
 }
 
-static void look_through(struct api_guards *guards, struct tt_version *version)
+static void scan_deleted_pods(struct api_guards *guards, struct tt_version *version)
 {
     struct tt_history_cursor cursor;
     struct tt_change change;
@@ -45,7 +45,7 @@ static void look_through(struct api_guards *guards, struct tt_version *version)
     }
 }
 
-static void judge(struct tt_list *requests, struct tt_version *version)
+static void reauthorize(struct tt_list *requests, struct tt_version *version)
 {
     struct tt_list *next;
     for (struct tt_list *node = requests->next; node != requests; node = next) {
@@ -55,7 +55,7 @@ static void judge(struct tt_list *requests, struct tt_version *version)
         tt_err_init(&err);
         bool is_due = rq->guard_due;
         rq->guard_due = false;
-        if (is_due && api_authorise(rq, version, &err) != TT_OK) {
+        if (is_due && api_authorize(rq, version, &err) != TT_OK) {
             api_stream_revoke(rq);
         }
     }
@@ -64,21 +64,21 @@ static void judge(struct tt_list *requests, struct tt_version *version)
 void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
 {
     struct api_guards *guards = &worker->guards;
-    uint64_t known = tt_rbac_revision(api_rules_of(worker));
-    if (guards->judged_by != known) {
-        mark_all(&guards->ruled);
-        guards->judged_by = known;
+    uint64_t known = tt_rbac_revision(api_rbac_index(worker));
+    if (guards->rbac_revision != known) {
+        mark_all(&guards->by_rbac);
+        guards->rbac_revision = known;
     }
-    judge(&guards->ruled, version);
+    reauthorize(&guards->by_rbac, version);
     uint64_t revision = tt_version_revision(version);
     if (revision < guards->revision) {
         return; /* a snapshot is being installed; decide afterwards */
     }
     if (!tt_list_empty(&guards->requests)) {
-        look_through(guards, version);
+        scan_deleted_pods(guards, version);
     }
     guards->revision = revision;
-    judge(&guards->requests, version);
+    reauthorize(&guards->requests, version);
 }
 
 void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)

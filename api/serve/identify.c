@@ -11,23 +11,23 @@ int api_identify(struct api_request *rq, struct tt_version *version, struct tt_e
 {
     if (rq->dialect) {
         int r = api_signature_identify(rq, version, err);
-        rq->by_rules = r == TT_OK;
+        rq->uses_rbac = r == TT_OK;
         return r;
     }
     const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
-    bool shows_token = rq->http->authorization.len > 0;
-    if (!peer && shows_token) {
+    bool has_token = rq->http->authorization.len > 0;
+    if (!peer && has_token) {
         int r = api_bearer_identify(rq, version, err);
-        rq->by_rules = r == TT_OK && tt_auth_by_rules(&rq->subject);
+        rq->uses_rbac = r == TT_OK && tt_auth_uses_rbac(&rq->subject);
         return r;
     }
     if (!tt_subject_from_peer(rq->arena, peer, &rq->subject)) {
         return api_no_memory(err);
     }
-    if (shows_token && !version) { /* warn only on the first attempt */
+    if (has_token && !version) { /* warn only on the first attempt */
         tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR("authorization"),
                       "the bearer token was ignored because a client certificate was presented");
     }
-    rq->by_rules = tt_auth_by_rules(&rq->subject);
+    rq->uses_rbac = tt_auth_uses_rbac(&rq->subject);
     return TT_OK;
 }

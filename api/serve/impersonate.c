@@ -74,7 +74,7 @@ static bool claim_extra(struct api_claims *claims, struct tt_str key, struct tt_
 }
 
 /* Returns false for an unknown or duplicate header, or if there are too many. */
-static bool take_header(struct api_claims *claims, const struct tt_http_header *header,
+static bool parse_header(struct api_claims *claims, const struct tt_http_header *header,
                         struct tt_str *user, struct tt_str *uid)
 {
     const struct tt_str extra = TT_STR("impersonate-extra-");
@@ -97,7 +97,7 @@ static bool take_header(struct api_claims *claims, const struct tt_http_header *
 /* Adds the implicit groups of Kubernetes: those of a ServiceAccount, and system:authenticated. */
 static bool add_groups(struct api_request *rq, struct api_claims *claims, struct tt_str user)
 {
-    struct tt_str known = TT_STR("system:authenticated");
+    struct tt_str implicit = TT_STR("system:authenticated");
     if (claims->group_count == 0 && claims->account_ns.len > 0) {
         char *own = tt_arena_printf(rq->arena, "system:serviceaccounts:%.*s",
                                     TT_STR_ARG(claims->account_ns));
@@ -108,14 +108,14 @@ static bool add_groups(struct api_request *rq, struct api_claims *claims, struct
         claims->groups[claims->group_count++] = tt_str_c(own);
     }
     if (tt_str_eq_c(user, "system:anonymous")) {
-        known = TT_STR("system:unauthenticated");
+        implicit = TT_STR("system:unauthenticated");
     }
     for (uint32_t i = 0; i < claims->group_count; i++) {
-        if (tt_str_eq(claims->groups[i], known)) {
+        if (tt_str_eq(claims->groups[i], implicit)) {
             return true;
         }
     }
-    claims->groups[claims->group_count++] = known;
+    claims->groups[claims->group_count++] = implicit;
     return true;
 }
 
@@ -134,7 +134,7 @@ int api_impersonate(struct api_request *rq, struct tt_err *err)
     memset(claims, 0, sizeof *claims);
     claims->real = rq->subject;
     for (; at; at = at->next) {
-        if (!take_header(claims, &at->header, &user, &uid)) {
+        if (!parse_header(claims, &at->header, &user, &uid)) {
             return TT_FAIL(
                 err, TT_EBADREQUEST,
                 "impersonation: header %.*s is unknown or duplicated, or there are more than %d headers",
@@ -155,11 +155,11 @@ int api_impersonate(struct api_request *rq, struct tt_err *err)
     rq->subject.impersonator = claims->real.actor;
     rq->subject.expires_ms = claims->real.expires_ms;
     rq->claims = claims;
-    rq->by_rules = tt_auth_by_rules(&rq->subject) || tt_auth_by_rules(&claims->real);
+    rq->uses_rbac = tt_auth_uses_rbac(&rq->subject) || tt_auth_uses_rbac(&claims->real);
     return TT_OK;
 }
 
-static int refuse(const struct api_claims *claims, const struct tt_rbac_request *item,
+static int forbid(const struct api_claims *claims, const struct tt_rbac_request *item,
                   struct tt_err *err)
 {
     if (claims->real.kind == TT_SUBJECT_ANONYMOUS) {
@@ -176,7 +176,7 @@ static int refuse(const struct api_claims *claims, const struct tt_rbac_request 
 }
 
 /* Returns false if the row limit is reached. */
-static bool keep_row(struct api_claims *claims, const struct tt_item *item)
+static bool add_row(struct api_claims *claims, const struct tt_item *item)
 {
     for (size_t i = 0; item && i < claims->row_count; i++) {
         if (tt_str_eq(claims->rows[i].key, item->key)) {
@@ -190,17 +190,17 @@ static bool keep_row(struct api_claims *claims, const struct tt_item *item)
     return item == NULL;
 }
 
-int api_claims_judge(struct api_claims *claims, const struct tt_auth_basis *basis,
+int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *basis,
                      struct tt_err *err)
 {
     claims->row_count = 0;
     for (size_t i = 0; i < claims->count; i++) {
         struct tt_rbac_grant rows = {0};
-        if (!tt_auth_may(&claims->real, &claims->items[i], basis, &rows)) {
-            return refuse(claims, &claims->items[i], err);
+        if (!tt_auth_allows(&claims->real, &claims->items[i], basis, &rows)) {
+            return forbid(claims, &claims->items[i], err);
         }
-        if (!keep_row(claims, rows.binding) || !keep_row(claims, rows.role) ||
-            !keep_row(claims, rows.part)) {
+        if (!add_row(claims, rows.binding) || !add_row(claims, rows.role) ||
+            !add_row(claims, rows.part)) {
             return TT_FAIL(err, TT_EFORBIDDEN,
                            "the permissions to impersonate come from more than %d roles and bindings: combine them into one",
                            ROWS_MAX);

@@ -78,10 +78,10 @@ void api_request_end(struct api_request *rq, int http_status)
     }
     tt_list_remove(&rq->link);
     tt_list_remove(&rq->guard);
-    api_tunnel_give_back(rq);
+    api_tunnel_release(rq);
     api_bearer_release(rq);
-    api_reviews_leave(rq);
-    tt_version_unref(TT_TAKE(rq->unruled));
+    api_reviews_detach(rq);
+    tt_version_unref(TT_TAKE(rq->pending_version));
     if (rq->proposal) {
         ((struct api_proposal *)rq->proposal)->rq = NULL;
         rq->proposal = NULL;

@@ -26,7 +26,7 @@ static void row_id(enum tt_role role, const char *name, char out[ID_SIZE])
     }
 }
 
-static int keep(struct api_request *rq, const struct tt_buf *buf, struct tt_str *ret_key,
+static int copy_key(struct api_request *rq, const struct tt_buf *buf, struct tt_str *ret_key,
                 struct tt_err *err)
 {
     char *copy = tt_arena_strndup(rq->arena, buf->ptr, buf->len);
@@ -40,7 +40,7 @@ int api_row_key(struct api_request *rq, struct tt_str table, struct tt_str id,
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TT_OBJECT_KEY_SIZE_MAX);
     int r = tt_key_row(&buf, table, id, err);
-    return r ? r : keep(rq, &buf, ret_key, err);
+    return r ? r : copy_key(rq, &buf, ret_key, err);
 }
 
 int api_name_row(struct api_request *rq, enum tt_role role, const char *name,
@@ -68,7 +68,7 @@ int api_name_rows(struct api_request *rq, const char *name, struct tt_str ret_ke
     if (r == TT_OK) {
         r = tt_key_object(&buf, &node, err);
     }
-    return r ? r : keep(rq, &buf, &ret_keys[2], err);
+    return r ? r : copy_key(rq, &buf, &ret_keys[2], err);
 }
 
 static bool is_member(struct api_request *rq, const char *name)
@@ -129,11 +129,11 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
 
 /* ---- registration ---- */
 
-static void noted(struct tt_propose_op *op)
+static void on_registered(struct tt_propose_op *op)
 {
     struct tt_api_worker *worker = op->ctx;
-    worker->names->is_out = false; /* the client's next request finds the row or retries */
-    worker->ops_out--;
+    worker->names->is_pending = false; /* the client's next request finds the row or retries */
+    worker->ops_in_flight--;
 }
 
 static void propose(struct tt_api_worker *worker, struct tt_str key,
@@ -155,15 +155,15 @@ static void propose(struct tt_api_worker *worker, struct tt_str key,
                                .actor = tt_str_c(peer->uri),
                                .verb = TT_STR("seen")};
     names->op = (struct tt_propose_op){
-        .reply = tt_loop_mailbox(worker->loop), .done = noted, .ctx = worker};
+        .reply = tt_loop_mailbox(worker->loop), .done = on_registered, .ctx = worker};
     if (tt_txn_encode(&txn, &names->op.command, NULL) == TT_OK &&
         proposer->propose(proposer, &names->op) == TT_OK) {
-        names->is_out = true;
-        worker->ops_out++;
+        names->is_pending = true;
+        worker->ops_in_flight++;
     }
 }
 
-void api_name_note(struct tt_api_worker *worker, const struct tt_peer_identity *peer)
+void api_name_register(struct tt_api_worker *worker, const struct tt_peer_identity *peer)
 {
     struct api_names *names = worker->names;
     if (!peer || (peer->role != TT_IDENTITY_SERVER && peer->role != TT_IDENTITY_AGENT)) {
@@ -171,7 +171,7 @@ void api_name_note(struct tt_api_worker *worker, const struct tt_peer_identity *
     }
     uint64_t hash = tt_str_hash(tt_str_c(peer->uri));
     uint64_t *known = &names->known[hash % API_NAMES_KNOWN];
-    if (*known == hash || names->is_out) {
+    if (*known == hash || names->is_pending) {
         return;
     }
     char id[ID_SIZE];

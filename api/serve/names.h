@@ -23,11 +23,11 @@ struct api_names {
     uint64_t
         known[API_NAMES_KNOWN]; /* hashes of registered identities, indexed by low bits */
     struct tt_propose_op op;    /* registers a new identity; valid while is_pending */
-    bool is_out;                /* one at a time; a later request retries */
+    bool is_pending;                /* one at a time; a later request retries */
 };
 /* Registers the name of a server or agent that presented a certificate, unless it is already
  * registered. Does nothing for other roles or a NULL `peer`. */
-void api_name_note(struct tt_api_worker *worker, const struct tt_peer_identity *peer);
+void api_name_register(struct tt_api_worker *worker, const struct tt_peer_identity *peer);
 
 /* Builds the key t/<table>/<id>. */
 int api_row_key(struct api_request *rq, struct tt_str table, struct tt_str id,

@@ -123,9 +123,9 @@ static int parse_group(const struct api_routing *routing, struct tt_arena *arena
  * path. */
 static bool cut_proxy(struct tt_str *text, struct tt_str *ret_rest)
 {
-    enum { OF_POD_AT = 7, OF_SITE_AT = 6 }; /* index of "proxy"; segment 0 is empty */
+    enum { POD_PROXY_AT = 7, SITE_PROXY_AT = 6 }; /* index of "proxy"; segment 0 is empty */
     bool is_site = tt_str_starts(*text, TT_STR("/apis/site.tutti.dev/v1/sites/"));
-    size_t proxy_at = is_site ? OF_SITE_AT : OF_POD_AT;
+    size_t proxy_at = is_site ? SITE_PROXY_AT : POD_PROXY_AT;
     struct tt_str rest = *text;
     struct tt_str segment = TT_STR("");
     if (!is_site && !tt_str_starts(*text, TT_STR("/api/v1/namespaces/"))) {
@@ -151,14 +151,14 @@ int api_path_parse(const struct api_routing *routing, struct tt_arena *arena,
 {
     struct api_path result = {0};
     struct tt_str rest = TT_STR("");
-    bool is_passed_on = cut_proxy(&path, &rest);
+    bool is_proxied = cut_proxy(&path, &rest);
     bool grouped = (tt_str_starts(path, TT_STR("/api/")) && path.len > 5) ||
                    (tt_str_starts(path, TT_STR("/apis/")) && path.len > 6);
     int r = grouped && !api_routing_is_inner(routing, without_slash(path))
                 ? parse_group(routing, arena, method, path, &result, err)
                 : find_route(routing, method, path, &result, err);
-    if (is_passed_on) {
-        result.is_passed_on = true;
+    if (is_proxied) {
+        result.is_proxied = true;
         result.rest = rest;
     }
     if (r == TT_OK) {
@@ -212,11 +212,11 @@ static bool write_verb(const struct api_path *path, enum tt_http_method method,
 static bool is_session(const struct api_path *path)
 {
     static const char *const sessions[] = {"exec", "attach", "portforward"};
-    bool is = false;
-    for (size_t i = 0; i < sizeof sessions / sizeof sessions[0] && !is; i++) {
-        is = tt_str_eq_c(path->subresource, sessions[i]);
+    bool found = false;
+    for (size_t i = 0; i < sizeof sessions / sizeof sessions[0] && !found; i++) {
+        found = tt_str_eq_c(path->subresource, sessions[i]);
     }
-    return is;
+    return found;
 }
 
 int api_path_verb(const struct api_path *path, enum tt_http_method method, bool watch,
@@ -225,7 +225,7 @@ int api_path_verb(const struct api_path *path, enum tt_http_method method, bool 
     if (method == TT_HTTP_GET && is_session(path)) {
         method = TT_HTTP_POST;
     }
-    if (path->is_passed_on && (method == TT_HTTP_HEAD || method == TT_HTTP_OPTIONS)) {
+    if (path->is_proxied && (method == TT_HTTP_HEAD || method == TT_HTTP_OPTIONS)) {
         method = TT_HTTP_GET;
     }
     if (method == TT_HTTP_GET) {

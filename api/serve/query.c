@@ -110,28 +110,28 @@ static int store(const struct param *param, struct tt_str value, struct api_quer
 {
     char *target = (char *)query + param->offset;
     uint64_t number = 0;
-    bool truth = false;
-    bool good = true;
+    bool flag = false;
+    bool ok = true;
     switch (param->type) {
     case PARAM_STR:
         memcpy(target, &value, sizeof value);
         break;
     case PARAM_U64:
-        good = tt_str_to_u64(value, &number) && number <= INT64_MAX;
+        ok = tt_str_to_u64(value, &number) && number <= INT64_MAX;
         memcpy(target, &number, sizeof number);
         break;
     case PARAM_DURATION:
-        good = parse_timeout(value, &number);
+        ok = parse_timeout(value, &number);
         memcpy(target, &number, sizeof number);
         break;
     case PARAM_BOOL:
-        good = parse_bool(value, &truth);
-        memcpy(target, &truth, sizeof truth);
+        ok = parse_bool(value, &flag);
+        memcpy(target, &flag, sizeof flag);
         break;
     default:
         break;
     }
-    if (!good) {
+    if (!ok) {
         return TT_FAIL(err, TT_EBADREQUEST, "invalid value \"%.*s\" of query parameter %.*s",
                        TT_STR_ARG(value), TT_STR_ARG(param->name));
     }

@@ -7,16 +7,16 @@
 #include "api/admission/definitions.h"
 #include "api/serve/worker.h"
 
-bool api_rules_cover(const struct tt_version *version, uint64_t revision)
+bool api_rbac_covers(const struct tt_version *version, uint64_t revision)
 {
-    return revision >= tt_version_marked(version, TT_MARK_RIGHTS);
+    return revision >= tt_version_marked(version, TT_MARK_PERMISSIONS);
 }
 
-static void replace(struct api_rules *rules, struct tt_rbac *next)
+static void replace(struct api_rbac_cache *cache, struct tt_rbac *next)
 {
-    struct tt_rbac *old = rules->newest;
-    rules->newest = next;
-    atomic_store_explicit(&rules->revision, tt_rbac_revision(next), memory_order_release);
+    struct tt_rbac *old = cache->newest;
+    cache->newest = next;
+    atomic_store_explicit(&cache->revision, tt_rbac_revision(next), memory_order_release);
     tt_rbac_unref(old); /* workers hold their own references */
 }
 
@@ -30,117 +30,117 @@ static void wake_all(struct tt_api *api)
 /* Runs on the pool. */
 static void build(struct tt_work *work)
 {
-    struct api_rules *rules = TT_CONTAINER_OF(work, struct api_rules, work);
-    struct tt_api *api = TT_CONTAINER_OF(rules, struct tt_api, rules);
-    (void)pthread_mutex_lock(&rules->lock);
+    struct api_rbac_cache *cache = TT_CONTAINER_OF(work, struct api_rbac_cache, work);
+    struct tt_api *api = TT_CONTAINER_OF(cache, struct tt_api, rbac_cache);
+    (void)pthread_mutex_lock(&cache->lock);
     for (;;) {
         struct tt_version *version = tt_store_version(api->config.store);
-        bool is_ruled = api_rules_cover(version, tt_rbac_revision(rules->newest));
-        if (rules->closed ||
-            (is_ruled && tt_definitions_are_known(api->config.registry, version))) {
+        bool is_covered = api_rbac_covers(version, tt_rbac_revision(cache->newest));
+        if (cache->closed ||
+            (is_covered && tt_definitions_are_loaded(api->config.registry, version))) {
             tt_version_unref(version);
             break;
         }
-        (void)pthread_mutex_unlock(&rules->lock);
-        struct tt_rbac *next = is_ruled ? NULL : tt_rbac_new(version);
+        (void)pthread_mutex_unlock(&cache->lock);
+        struct tt_rbac *next = is_covered ? NULL : tt_rbac_new(version);
         if (next == NULL) { /* RBAC goes first, because more depends on it */
-            tt_definitions_take(api->config.registry, version);
+            tt_definitions_load(api->config.registry, version);
         }
         tt_version_unref(version);
-        (void)pthread_mutex_lock(&rules->lock);
+        (void)pthread_mutex_lock(&cache->lock);
         if (next != NULL) {
-            replace(rules, next);
+            replace(cache, next);
         }
         wake_all(api);
     }
-    rules->building = false;
-    (void)pthread_cond_broadcast(&rules->idle);
-    (void)pthread_mutex_unlock(&rules->lock);
+    cache->building = false;
+    (void)pthread_cond_broadcast(&cache->idle);
+    (void)pthread_mutex_unlock(&cache->lock);
 }
 
-void api_rules_follow(struct tt_api *api)
+void api_rbac_refresh(struct tt_api *api)
 {
-    struct api_rules *rules = &api->rules;
-    if (api_rules_are_known(api)) {
+    struct api_rbac_cache *cache = &api->rbac_cache;
+    if (api_rbac_is_current(api)) {
         return;
     }
-    (void)pthread_mutex_lock(&rules->lock);
-    if (!rules->building && !rules->closed) {
-        rules->work = (struct tt_work){.work = build};
-        rules->building = tt_pool_submit(api->config.pool, &rules->work) == TT_OK;
+    (void)pthread_mutex_lock(&cache->lock);
+    if (!cache->building && !cache->closed) {
+        cache->work = (struct tt_work){.work = build};
+        cache->building = tt_pool_submit(api->config.pool, &cache->work) == TT_OK;
     }
-    (void)pthread_mutex_unlock(&rules->lock);
+    (void)pthread_mutex_unlock(&cache->lock);
 }
 
-bool api_rules_are_known(struct tt_api *api)
+bool api_rbac_is_current(struct tt_api *api)
 {
     struct tt_version *version = tt_store_version(api->config.store);
-    bool known = api_rules_cover(
-                     version, atomic_load_explicit(&api->rules.revision, memory_order_acquire)) &&
-                 tt_definitions_are_known(api->config.registry, version);
+    bool known = api_rbac_covers(
+                     version, atomic_load_explicit(&api->rbac_cache.revision, memory_order_acquire)) &&
+                 tt_definitions_are_loaded(api->config.registry, version);
     tt_version_unref(version);
     return known;
 }
 
-void api_rules_init(struct tt_api *api)
+void api_rbac_init(struct tt_api *api)
 {
-    struct api_rules *rules = &api->rules;
-    int r = pthread_mutex_init(&rules->lock, NULL);
+    struct api_rbac_cache *cache = &api->rbac_cache;
+    int r = pthread_mutex_init(&cache->lock, NULL);
     TT_ASSERT(r == 0);
-    r = pthread_cond_init(&rules->idle, NULL);
+    r = pthread_cond_init(&cache->idle, NULL);
     TT_ASSERT(r == 0);
-    tt_store_mark(api->config.store, TT_MARK_RIGHTS, TT_STR(TT_RBAC_PREFIX));
+    tt_store_mark(api->config.store, TT_MARK_PERMISSIONS, TT_STR(TT_RBAC_PREFIX));
     tt_store_mark(api->config.store, TT_MARK_DEFINITIONS, TT_STR(TT_DEFINITIONS_PREFIX));
     tt_store_mark(api->config.store, TT_MARK_WEBHOOKS, TT_STR(TT_WEBHOOKS_PREFIX));
     struct tt_version *version = tt_store_version(api->config.store);
-    replace(rules, tt_rbac_new(version));
-    tt_definitions_take(api->config.registry, version);
+    replace(cache, tt_rbac_new(version));
+    tt_definitions_load(api->config.registry, version);
     tt_version_unref(version);
 }
 
-void api_rules_close(struct tt_api *api)
+void api_rbac_close(struct tt_api *api)
 {
-    struct api_rules *rules = &api->rules;
-    (void)pthread_mutex_lock(&rules->lock);
-    rules->closed = true;
-    while (rules->building) {
-        (void)pthread_cond_wait(&rules->idle, &rules->lock);
+    struct api_rbac_cache *cache = &api->rbac_cache;
+    (void)pthread_mutex_lock(&cache->lock);
+    cache->closed = true;
+    while (cache->building) {
+        (void)pthread_cond_wait(&cache->idle, &cache->lock);
     }
-    (void)pthread_mutex_unlock(&rules->lock);
+    (void)pthread_mutex_unlock(&cache->lock);
 }
 
-void api_rules_fini(struct tt_api *api)
+void api_rbac_fini(struct tt_api *api)
 {
-    struct api_rules *rules = &api->rules;
-    api_rules_close(api);
-    tt_rbac_unref(rules->newest);
-    (void)pthread_cond_destroy(&rules->idle);  /* no waiters remain */
-    (void)pthread_mutex_destroy(&rules->lock); /* unlocked */
+    struct api_rbac_cache *cache = &api->rbac_cache;
+    api_rbac_close(api);
+    tt_rbac_unref(cache->newest);
+    (void)pthread_cond_destroy(&cache->idle);  /* no waiters remain */
+    (void)pthread_mutex_destroy(&cache->lock); /* unlocked */
 }
 
 /* ---- worker side ---- */
 
-const struct tt_rbac *api_rules_of(struct tt_api_worker *worker)
+const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker)
 {
-    struct api_rules *rules = &worker->api->rules;
-    uint64_t revision = atomic_load_explicit(&rules->revision, memory_order_acquire);
+    struct api_rbac_cache *cache = &worker->api->rbac_cache;
+    uint64_t revision = atomic_load_explicit(&cache->revision, memory_order_acquire);
     if (!worker->rbac || tt_rbac_revision(worker->rbac) != revision) {
-        (void)pthread_mutex_lock(&rules->lock);
-        struct tt_rbac *newest = tt_rbac_ref(rules->newest);
-        (void)pthread_mutex_unlock(&rules->lock);
+        (void)pthread_mutex_lock(&cache->lock);
+        struct tt_rbac *newest = tt_rbac_ref(cache->newest);
+        (void)pthread_mutex_unlock(&cache->lock);
         tt_rbac_unref(worker->rbac);
         worker->rbac = newest;
     }
     return worker->rbac;
 }
 
-size_t api_rules_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RULES_ROWS_MAX])
+size_t api_rbac_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RBAC_ROWS_MAX])
 {
     const struct tt_rbac_grant *grant = &rq->grant.rows;
     const struct tt_item *const items[] = {grant->binding, grant->role, grant->part};
     const struct tt_compare *claimed = NULL;
     size_t count = rq->claims ? api_claims_rows(rq->claims, &claimed) : 0;
-    TT_ASSERT(count + 3 <= API_RULES_ROWS_MAX);
+    TT_ASSERT(count + 3 <= API_RBAC_ROWS_MAX);
     for (size_t i = 0; i < count; i++) {
         ret_rows[i] = claimed[i];
     }

@@ -22,7 +22,7 @@ struct api_request;
 struct tt_api;
 struct tt_api_worker;
 
-struct api_rules {
+struct api_rbac_cache {
     pthread_mutex_t lock;      /* protects newest, building and closed */
     pthread_cond_t idle;       /* signalled when building becomes false */
     struct tt_rbac *newest;    /* retained */
@@ -33,23 +33,23 @@ struct api_rules {
 };
 
 /* Builds the first index. Call it before the store's first change and before creating workers. */
-void api_rules_init(struct tt_api *api);
+void api_rbac_init(struct tt_api *api);
 /* Waits for a running build and prevents new ones, so that none wakes a freed worker. Call it
  * before freeing the first worker. It is idempotent. */
-void api_rules_close(struct tt_api *api);
-void api_rules_fini(struct tt_api *api);
+void api_rbac_close(struct tt_api *api);
+void api_rbac_fini(struct tt_api *api);
 /* Starts a build if the newest version has RBAC or definition changes. Callable from any thread. */
-void api_rules_follow(struct tt_api *api);
+void api_rbac_refresh(struct tt_api *api);
 /* Returns true if an index built at `revision` includes every RBAC change of the version. */
-bool api_rules_cover(const struct tt_version *version, uint64_t revision);
+bool api_rbac_covers(const struct tt_version *version, uint64_t revision);
 /* Reports whether the RBAC index and the registry are up to date with the newest version. */
-bool api_rules_are_known(struct tt_api *api);
+bool api_rbac_is_current(struct tt_api *api);
 
 /* Returns the worker's reference to the newest index, borrowed until the loop's next request. */
-const struct tt_rbac *api_rules_of(struct tt_api_worker *worker);
+const struct tt_rbac *api_rbac_index(struct tt_api_worker *worker);
 /* Must be called before a request uses a version. Returns true if the index does not cover that
  * version yet; the request then waits, and `resume` continues with the same version. */
-bool api_rules_wait(struct api_request *rq, struct tt_version *version,
+bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err));
 /* Returns true if the registry lacks custom resource definitions of `version`; the request then
@@ -58,14 +58,14 @@ bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err));
 /* Authorizes the request again if it was authorized with rules older than those of `version`. */
-int api_rules_confirm(struct api_request *rq, struct tt_version *version,
+int api_rbac_confirm(struct api_request *rq, struct tt_version *version,
                       struct tt_err *err) TT_MUST_USE;
 /* api_rbac_rows returns the rows that granted the last api_authorize call, and their number. A
  * write compares them, so that it fails if the permission is revoked concurrently. The keys are
  * borrowed until the loop's next request. */
-enum { API_RULES_ROWS_MAX = 19 }; /* 3 for the permission, 16 for impersonation */
-size_t api_rules_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RULES_ROWS_MAX]);
+enum { API_RBAC_ROWS_MAX = 19 }; /* 3 for the permission, 16 for impersonation */
+size_t api_rbac_rows(const struct api_request *rq, struct tt_compare ret_rows[API_RBAC_ROWS_MAX]);
 /* Resumes the requests that no longer need to wait. Runs on each tick and for each new index. */
-void api_rules_resume(struct tt_api_worker *worker);
+void api_rbac_resume(struct tt_api_worker *worker);
 
 #endif

@@ -54,7 +54,7 @@ struct api_request {
     struct api_bearer *bearer;          /* its token, retained; NULL if none */
     struct tt_list bearer_link;         /* in worker->bearers.requests, or self-linked */
     struct api_claims *claims;          /* impersonation (impersonate.c); NULL if none */
-    bool by_rules;              /* authorization needs the index (rbac_cache.h) */
+    bool uses_rbac;              /* authorization needs the index (rbac_cache.h) */
     struct tt_auth_grant grant; /* latest decision; rows valid until the loop's next request */
     struct api_path path;       /* zero until parsed */
     struct api_query query;     /* zero until parsed */
@@ -67,7 +67,7 @@ struct api_request {
     struct tt_str key;                      /* of the object; "" for collections */
     uint64_t start_ns;                      /* monotonic; base of durations and deadlines */
     uint64_t deadline_ms;                   /* monotonic; while waiting */
-    uint64_t wanted_revision;               /* while waiting: the revision to resume at */
+    uint64_t min_revision;               /* while waiting: the revision to resume at */
     struct tt_issues warnings;              /* become Warning headers */
     const struct tt_issues *causes;         /* of a failure; may be NULL */
     struct tt_str status_name;              /* details.name of a Status when the path has none */
@@ -80,14 +80,14 @@ struct api_request {
     /* Ends the stream cleanly when its permission is revoked. If NULL, the stream is aborted,
      * because a partial list or log would appear complete. */
     void (*revoked)(struct api_request *rq);
-    struct tt_version *unruled; /* retained while waiting for its RBAC index */
-    bool wants_kinds;           /* waiting for that version's kinds instead */
+    struct tt_version *pending_version; /* retained while waiting for its RBAC index */
+    bool waits_for_kinds;           /* waiting for that version's kinds instead */
     bool has_new_kinds;         /* the registry snapshot was refreshed */
-    uint64_t judged_by;         /* index revision + 1 at the last decision; 0 if none */
+    uint64_t authorized_at;         /* index revision + 1 at the last decision; 0 if none */
     void *op;                   /* the handler's state, in the arena */
     const struct api_dialect *dialect; /* of its listener (dialect.h); NULL for the native API */
-    void *told;                        /* the dialect's state, in the arena */
-    bool is_patient; /* at the deadline, resume instead of failing */
+    void *dialect_op;                        /* the dialect's state, in the arena */
+    bool resumes_on_timeout; /* at the deadline, resume instead of failing */
     void *proposal;  /* struct api_proposal, while writing */
     struct api_reviews *reviews; /* webhook calls (reviews.h); NULL if none */
 };
@@ -144,7 +144,7 @@ void api_stream_begin(struct api_request *rq, const char *content_type,
 /* Starts a stream by upgrading the connection to another protocol (status 101). */
 void api_stream_upgrade(struct api_request *rq, const struct tt_http_upgrade *upgrade);
 /* Starts a streaming response with a backend's status and headers. */
-void api_stream_pass(struct api_request *rq, int http_status, const struct tt_http_header *headers,
+void api_stream_proxy(struct api_request *rq, int http_status, const struct tt_http_header *headers,
                      size_t header_count, void (*on_drain)(void *ctx, struct tt_http_exchange *ex));
 void api_stream_end(struct api_request *rq);    /* ends the request */
 void api_stream_abort(struct api_request *rq);  /* ends the request */
@@ -182,14 +182,14 @@ int api_identify(struct api_request *rq, struct tt_version *version,
 /* Applies the impersonation headers, replacing rq->subject with the impersonated subject. */
 int api_impersonate(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Checks that the real caller may impersonate the subject. */
-int api_claims_judge(struct api_claims *claims, const struct tt_auth_basis *basis,
+int api_claims_authorize(struct api_claims *claims, const struct tt_auth_basis *basis,
                      struct tt_err *err) TT_MUST_USE;
 /* Returns the rows that granted the impersonation, and their number. They are borrowed until the
  * loop's next request. */
 size_t api_claims_rows(const struct api_claims *claims, const struct tt_compare **ret_rows);
 /* Authorizes the request against `version`, which may be NULL. Every request is authorized through
  * this function. */
-int api_authorise(struct api_request *rq, struct tt_version *version,
+int api_authorize(struct api_request *rq, struct tt_version *version,
                   struct tt_err *err) TT_MUST_USE;
 /* Returns true if this server is still loading custom resource definitions. A handler that lists
  * kinds must then return TT_OK, and is called again later. */

@@ -42,7 +42,7 @@ static bool warning_text(struct tt_arena *arena, struct tt_str message, struct t
     return true;
 }
 
-static size_t make_headers(struct api_request *rq, int http_status, const char *content_type,
+static size_t build_headers(struct api_request *rq, int http_status, const char *content_type,
                            struct tt_http_header headers[HEADERS_MAX])
 {
     size_t count = 0;
@@ -82,7 +82,7 @@ static void respond_to_dialect(struct api_request *rq, int http_status,
     if (cleanup) {
         cleanup(rq);
     }
-    rq->dialect->answer(rq, text ? http_status : 503, tt_str(text ? text : "", at));
+    rq->dialect->on_response(rq, text ? http_status : 503, tt_str(text ? text : "", at));
 }
 
 static void respond(struct api_request *rq, int http_status, const char *content_type,
@@ -93,7 +93,7 @@ static void respond(struct api_request *rq, int http_status, const char *content
         return;
     }
     struct tt_http_header headers[HEADERS_MAX];
-    size_t count = make_headers(rq, http_status, content_type, headers);
+    size_t count = build_headers(rq, http_status, content_type, headers);
     struct tt_http_exchange *ex = rq->ex;
     api_request_end(rq, http_status);
     tt_http_respond(ex, http_status, headers, count, parts, part_count);
@@ -141,13 +141,13 @@ static void add_details(const struct api_request *rq, int code, struct tt_status
 }
 
 /* Uses the full rejection message, which the error may have truncated. */
-static void add_findings(const struct api_request *rq, int code, struct tt_status *status)
+static void set_full_message(const struct api_request *rq, int code, struct tt_status *status)
 {
     struct tt_str whole = TT_STR("");
-    if (rq->causes && rq->causes->refusal.len > 0) {
-        whole = rq->causes->refusal;
+    if (rq->causes && rq->causes->rejection.len > 0) {
+        whole = rq->causes->rejection;
     } else if (code == TT_EBADREQUEST) {
-        whole = rq->warnings.refusal;
+        whole = rq->warnings.rejection;
     }
     status->message = whole.len > 0 ? whole : status->message;
 }
@@ -184,7 +184,7 @@ void api_fail(struct api_request *rq, const struct tt_err *err)
     struct tt_status status = {0};
     tt_status_from_err(&status, err, rq->arena);
     add_details(rq, err->code, &status);
-    add_findings(rq, err->code, &status);
+    set_full_message(rq, err->code, &status);
     struct tt_http_header headers[2];
     size_t count = 0;
     headers[count++] = (struct tt_http_header){TT_STR("content-type"), TT_STR("application/json")};
@@ -285,11 +285,11 @@ int api_respond_object(struct api_request *rq, int http_status, const struct api
     size_t splice_size = revision > 0 ? tt_object_splice(revision, spliced) : 0;
     bool share = owner && text.len >= SHARE_SIZE_MIN;
     /* Data in the request's arena stays valid until it is sent, so it is not copied either. */
-    const void *stays = owner ? NULL : rq->arena;
+    const void *arena_owner = owner ? NULL : rq->arena;
     struct tt_http_part parts[3] = {
-        {.bytes = tt_str_head(text, splice), .owner = stays},
+        {.bytes = tt_str_head(text, splice), .owner = arena_owner},
         {.bytes = tt_str(spliced, splice_size), .owner = rq->arena},
-        {.bytes = tt_str_skip(text, splice), .owner = stays},
+        {.bytes = tt_str_skip(text, splice), .owner = arena_owner},
     };
     if (share) {
         for (unsigned i = 0; i < 3; i += 2) {
@@ -353,8 +353,8 @@ static void add_guard(struct api_request *rq)
     TT_ASSERT(tt_list_empty(&rq->guard));
     if (api_guard_needed(rq)) {
         tt_list_push_back(&guards->requests, &rq->guard);
-    } else if (rq->by_rules) {
-        tt_list_push_back(&guards->ruled, &rq->guard);
+    } else if (rq->uses_rbac) {
+        tt_list_push_back(&guards->by_rbac, &rq->guard);
     }
     rq->guard_due = true; /* it may have been authorized on a stale version */
 }
@@ -363,7 +363,7 @@ void api_stream_begin(struct api_request *rq, const char *content_type,
                       void (*on_drain)(void *ctx, struct tt_http_exchange *ex))
 {
     struct tt_http_header headers[HEADERS_MAX];
-    size_t count = make_headers(rq, 200, content_type, headers);
+    size_t count = build_headers(rq, 200, content_type, headers);
     TT_ASSERT(!rq->dialect); /* dialects need complete responses */
     tt_sm_move(&rq->sm, API_STREAMING);
     add_guard(rq); /* first, because the next call may end the request */
@@ -377,7 +377,7 @@ void api_stream_upgrade(struct api_request *rq, const struct tt_http_upgrade *up
     tt_http_upgrade(rq->ex, upgrade);
 }
 
-void api_stream_pass(struct api_request *rq, int http_status, const struct tt_http_header *headers,
+void api_stream_proxy(struct api_request *rq, int http_status, const struct tt_http_header *headers,
                      size_t header_count, void (*on_drain)(void *ctx, struct tt_http_exchange *ex))
 {
     tt_sm_move(&rq->sm, API_STREAMING);

@@ -21,10 +21,10 @@ static struct api_reviews *reviews_new(struct api_request *rq)
     struct api_reviews *reviews = TT_NEW(struct api_reviews);
     reviews->worker = rq->worker;
     reviews->rq = rq;
-    reviews->asking.caller = config->webhooks;
-    reviews->asking.reply = tt_loop_mailbox(rq->worker->loop);
-    reviews->asking.clock = config->clock;
-    reviews->asking.until_ms = rq->start_ns / UINT64_C(1000000) + API_REVIEW_MS_MAX;
+    reviews->async.caller = config->webhooks;
+    reviews->async.reply = tt_loop_mailbox(rq->worker->loop);
+    reviews->async.clock = config->clock;
+    reviews->async.deadline_ms = rq->start_ns / UINT64_C(1000000) + API_REVIEW_MS_MAX;
     tt_list_push_back(&rq->worker->reviews, &reviews->link);
     return reviews;
 }
@@ -37,7 +37,7 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
     if (!is_reviewed(rq)) {
         return TT_OK;
     }
-    int r = tt_webhooks_follow(webhooks, version, err);
+    int r = tt_webhooks_refresh(webhooks, version, err);
     bool is_converted = rq->kind != NULL && rq->kind->conversion != NULL;
     if (r || (!tt_webhooks_any(webhooks) && !is_converted)) {
         return r;
@@ -45,7 +45,7 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
     if (rq->reviews == NULL) {
         rq->reviews = reviews_new(rq);
     }
-    struct tt_reviews *reviews = &rq->reviews->asking.reviews;
+    struct tt_reviews *reviews = &rq->reviews->async.reviews;
     tt_reviews_begin(reviews, webhooks);
     reviews->is_dry_run = api_is_dry_run(rq);
     reviews->warnings = &rq->warnings;
@@ -56,17 +56,17 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
 void api_reviews_free(struct api_reviews *reviews)
 {
     tt_list_remove(&reviews->link);
-    tt_reviews_fini(&reviews->asking.reviews);
+    tt_reviews_fini(&reviews->async.reviews);
     tt_free(reviews);
 }
 
-void api_reviews_leave(struct api_request *rq)
+void api_reviews_detach(struct api_request *rq)
 {
     struct api_reviews *reviews = TT_TAKE(rq->reviews);
     if (reviews != NULL) {
         reviews->rq = NULL;
-        tt_reviews_forget(&reviews->asking.reviews); /* unsent calls are dropped */
-        if (reviews->asking.out == 0) {
+        tt_reviews_clear(&reviews->async.reviews); /* unsent calls are dropped */
+        if (reviews->async.in_flight == 0) {
             api_reviews_free(reviews);
         }
     }
@@ -80,23 +80,23 @@ void api_reviews_fini(struct tt_api_worker *worker)
     tt_webhooks_fini(&worker->webhooks);
 }
 
-void api_reviews_forget(struct api_request *rq)
+void api_reviews_clear(struct api_request *rq)
 {
     if (rq->reviews != NULL) {
-        tt_reviews_forget(&rq->reviews->asking.reviews);
+        tt_reviews_clear(&rq->reviews->async.reviews);
     }
 }
 
-void api_reviews_tell(struct api_request *rq)
+void api_reviews_set_message(struct api_request *rq)
 {
-    struct tt_str refusal = rq->reviews != NULL ? rq->reviews->asking.reviews.refusal : TT_STR("");
-    struct tt_issues *causes = refusal.len > 0 ? api_request_causes(rq) : NULL;
+    struct tt_str rejection = rq->reviews != NULL ? rq->reviews->async.reviews.rejection : TT_STR("");
+    struct tt_issues *causes = rejection.len > 0 ? api_request_causes(rq) : NULL;
     if (causes != NULL) {
-        causes->refusal = refusal;
+        causes->rejection = rejection;
     }
 }
 
-int api_reviews_act(struct api_request *rq, struct tt_version *version, struct tt_review *review,
+int api_reviews_connect(struct api_request *rq, struct tt_version *version, struct tt_review *review,
                     struct tt_err *err)
 {
     struct tt_admission *admission = tt_arena_alloc(rq->arena, sizeof *admission);
@@ -107,10 +107,10 @@ int api_reviews_act(struct api_request *rq, struct tt_version *version, struct t
         .version = version, .arena = rq->arena, .subject = &rq->subject, .kinds = rq->kinds};
     int r = api_reviews_begin(rq, version, &admission->reviews, err);
     if (r == TT_OK && admission->reviews != NULL) {
-        r = tt_review_act(admission, review, err);
+        r = tt_review_readonly(admission, review, err);
     }
     if (r != TT_OK && r != TT_EPENDING) {
-        api_reviews_tell(rq);
+        api_reviews_set_message(rq);
     }
     return r;
 }

@@ -20,7 +20,7 @@ struct tt_api_worker;
 enum { API_REVIEW_MS_MAX = 60000 }; /* from the request's start to the last response */
 
 struct api_reviews {
-    struct tt_asking asking;      /* pending and completed calls */
+    struct tt_async_review async;      /* pending and completed calls */
     struct tt_list link;          /* in worker->reviews */
     struct tt_api_worker *worker; /* borrowed */
     struct api_request *rq;       /* NULL after the request has ended */
@@ -34,24 +34,24 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
                       struct tt_reviews **ret_reviews, struct tt_err *err) TT_MUST_USE;
 /* Sends the pending calls. When all have completed, calls `resume` with the newest local
  * version. */
-int api_reviews_ask(struct api_request *rq,
+int api_reviews_send(struct api_request *rq,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err),
                     struct tt_err *err) TT_MUST_USE;
 /* Discards the request's calls and responses, when it moves on to other objects. */
-void api_reviews_forget(struct api_request *rq);
+void api_reviews_clear(struct api_request *rq);
 /* Makes a webhook's full rejection message, which the error may have truncated, the message of the
  * response. */
-void api_reviews_tell(struct api_request *rq);
+void api_reviews_set_message(struct api_request *rq);
 /* Detaches the reviews from a request that has ended. */
-void api_reviews_leave(struct api_request *rq);
+void api_reviews_detach(struct api_request *rq);
 /* Frees the reviews of a request that has ended, after their last call has returned. */
 void api_reviews_free(struct api_reviews *reviews);
 /* Frees all reviews when the worker is freed and no call can return any more. */
 void api_reviews_fini(struct tt_api_worker *worker);
 
 /* Admits a request that writes nothing (CONNECT). On TT_EPENDING, call api_reviews_send. */
-int api_reviews_act(struct api_request *rq, struct tt_version *version, struct tt_review *review,
+int api_reviews_connect(struct api_request *rq, struct tt_version *version, struct tt_review *review,
                     struct tt_err *err) TT_MUST_USE;
 
 #endif

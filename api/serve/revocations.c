@@ -36,7 +36,7 @@ struct tt_revocation api_revocation_of(const struct tt_item *item, struct tt_str
     return tt_revocation_read(id, item->mod_revision, item->value.bytes);
 }
 
-static bool is_cut(void *ctx, const struct tt_peer_identity *peer)
+static bool is_peer_revoked(void *ctx, const struct tt_peer_identity *peer)
 {
     return tt_tls_context_is_revoked(ctx, peer);
 }
@@ -77,7 +77,7 @@ static void revoke_everywhere(const struct tt_api_config *config, const char *st
     }
 }
 
-static void take_over(struct tt_api_worker *worker, struct tt_version *version, struct tt_str from,
+static void load_revocations(struct tt_api_worker *worker, struct tt_version *version, struct tt_str from,
                       struct tt_str to)
 {
     struct tt_scan *scan = NULL;
@@ -97,7 +97,7 @@ static void take_over(struct tt_api_worker *worker, struct tt_version *version, 
     api_store_id(worker->api, version, store_id);
     revoke_everywhere(config, store_id, revocations);
     if (config->server_tls) {
-        tt_http_server_cut(worker->server, is_cut, config->server_tls);
+        tt_http_server_cut(worker->server, is_peer_revoked, config->server_tls);
     }
     tt_scan_free(scan);
     tt_free(revocations);
@@ -156,7 +156,7 @@ void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *ve
     }
     state->count = count;
     state->checked_ms = now_ms;
-    take_over(worker, version, tt_buf_view(&from), tt_buf_view(&to));
+    load_revocations(worker, version, tt_buf_view(&from), tt_buf_view(&to));
 }
 
 /* ---- revoking ---- */

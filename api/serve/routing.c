@@ -26,7 +26,7 @@ static void add_route(struct api_routing *routing, const struct api_feature *fea
         row = &routing->routes[routing->inner_count++];
     }
     *row = (struct api_routing_row){tt_str_head(path, path.len - is_prefix), is_prefix,
-                                    feature->takes_passwords, route};
+                                    feature->allows_basic_auth, route};
 }
 
 static void add_operation(struct api_routing *routing, const struct api_operation *operation)
@@ -88,10 +88,10 @@ int api_routing_find(const struct api_routing *routing, enum tt_http_method meth
     return r;
 }
 
-bool api_routing_takes_passwords(const struct api_routing *routing, struct tt_str path)
+bool api_routing_allows_basic_auth(const struct api_routing *routing, struct tt_str path)
 {
     for (size_t i = 0; i < routing->route_count; i++) {
-        if (routing->routes[i].takes_passwords && matches(&routing->routes[i], path)) {
+        if (routing->routes[i].allows_basic_auth && matches(&routing->routes[i], path)) {
             return true;
         }
     }
@@ -108,9 +108,9 @@ bool api_routing_is_inner(const struct api_routing *routing, struct tt_str path)
     return false;
 }
 
-static bool is_in(const char *wanted, struct tt_str group)
+static bool group_matches(const char *name, struct tt_str group)
 {
-    return wanted && tt_str_eq_c(group, wanted);
+    return name && tt_str_eq_c(group, name);
 }
 
 api_handler api_routing_operation(const struct api_routing *routing, enum tt_verb verb,
@@ -126,7 +126,7 @@ api_handler api_routing_operation(const struct api_routing *routing, enum tt_ver
         if (operation->verb != verb || !tt_str_eq(sub, subresource)) {
             continue;
         }
-        if (is_in(operation->group, group)) {
+        if (group_matches(operation->group, group)) {
             return operation->handle;
         }
         found = operation->group ? found : operation->handle;

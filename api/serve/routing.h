@@ -16,7 +16,7 @@ struct api_routing {
     struct api_routing_row {
         struct tt_str path;             /* without the "*" */
         bool is_prefix;                 /* the path ended with "*" */
-        bool takes_passwords;           /* copied from its feature */
+        bool allows_basic_auth;           /* copied from its feature */
         const struct api_route *route;
     } routes[API_ROUTES_MAX];           /* inner routes first (api_routing_is_inner) */
     size_t route_count, inner_count;
@@ -34,7 +34,7 @@ int api_routing_find(const struct api_routing *routing, enum tt_http_method meth
                      struct tt_str path, const struct api_route **ret_route,
                      struct tt_str *ret_rest) TT_MUST_USE;
 /* Reports whether the path accepts a token as a Basic password. */
-bool api_routing_takes_passwords(const struct api_routing *routing, struct tt_str path);
+bool api_routing_allows_basic_auth(const struct api_routing *routing, struct tt_str path);
 /* Reports whether the path is a non-resource route that overlaps the resource paths. */
 bool api_routing_is_inner(const struct api_routing *routing, struct tt_str path);
 /* Returns the handler for a resource request, or NULL if there is none. */

@@ -5,10 +5,10 @@
 #include "api/serve/worker.h"
 
 /* Restricts a watch of RESOURCE/NAME to that name, in addition to the query's selectors. */
-static int demand_name(struct api_request *rq, struct tt_err *err)
+static int require_name(struct api_request *rq, struct tt_err *err)
 {
     static const char path[] = "metadata.name";
-    struct tt_str name = api_selectors_demand(rq, path);
+    struct tt_str name = api_selectors_exact(rq, path);
     if (tt_str_eq(name, rq->path.name)) {
         return TT_OK;
     }
@@ -16,7 +16,7 @@ static int demand_name(struct api_request *rq, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST,
                        "fieldSelector metadata.name doesn't match requested name");
     }
-    int r = tt_field_selector_demand(rq->arena, rq->fields, path, rq->path.name, &rq->fields);
+    int r = tt_field_selector_require(rq->arena, rq->fields, path, rq->path.name, &rq->fields);
     return r ? api_no_memory(err) : TT_OK;
 }
 
@@ -30,10 +30,10 @@ int api_selectors_parse(struct api_request *rq, struct tt_err *err)
     if (r == TT_OK) {
         r = tt_field_selector_parse(rq->arena, rq->query.field_selector, &rq->fields, err);
     }
-    return r == TT_OK && rq->path.name.len > 0 ? demand_name(rq, err) : r;
+    return r == TT_OK && rq->path.name.len > 0 ? require_name(rq, err) : r;
 }
 
-struct tt_str api_selectors_demand(const struct api_request *rq, const char *path)
+struct tt_str api_selectors_exact(const struct api_request *rq, const char *path)
 {
     struct tt_str value = TT_STR("");
     return rq->fields && tt_field_selector_exact(rq->fields, path, &value) ? value : TT_STR("");

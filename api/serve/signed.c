@@ -32,7 +32,7 @@ static int identify(struct api_request *rq, struct tt_version *version, struct t
         return api_no_memory(err);
     }
     rq->subject.expires_ms = UINT64_MAX; /* valid as long as its Secret */
-    tt_http_know(rq->ex, rq->subject.actor);
+    tt_http_authenticate(rq->ex, rq->subject.actor);
     return TT_OK;
 }
 

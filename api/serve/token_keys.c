@@ -16,7 +16,7 @@ static void wipe(struct tt_buf *text)
     tt_buf_fini(text);
 }
 
-int api_token_keys_open(const struct tt_sealer *sealer, const struct tt_item *item,
+int api_token_keys_decrypt(const struct tt_sealer *sealer, const struct tt_item *item,
                         struct tt_token_keys **ret_keys, struct tt_err *err)
 {
     struct tt_buf text;
@@ -42,7 +42,7 @@ int api_token_keys(struct tt_api_worker *worker, struct tt_version *version,
     uint64_t revision = item ? item->mod_revision : 0;
     if (revision != bearers->keys_revision) {
         struct tt_token_keys *keys = NULL;
-        int r = item ? api_token_keys_open(worker->api->config.sealer, item, &keys, err) : TT_OK;
+        int r = item ? api_token_keys_decrypt(worker->api->config.sealer, item, &keys, err) : TT_OK;
         if (r) {
             return r;
         }

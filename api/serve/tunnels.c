@@ -3,9 +3,9 @@
  * that the server's log and peers need. */
 #include "api/serve/worker.h"
 
-enum { CLIENT_PART = 2 }; /* one client gets at most half */
+enum { CLIENT_SHARE = 2 }; /* one client gets at most half */
 
-int api_tunnel_take(struct api_request *rq, struct tt_err *err)
+int api_tunnel_acquire(struct api_request *rq, struct tt_err *err)
 {
     struct api_tunnels *tunnels = &rq->worker->tunnels;
     uint32_t own = 0;
@@ -15,7 +15,7 @@ int api_tunnel_take(struct api_request *rq, struct tt_err *err)
         const struct api_request *other = TT_CONTAINER_OF(node, struct api_request, tunnel);
         own += tt_str_eq(other->subject.actor, rq->subject.actor);
     }
-    if (tunnels->count >= tunnels->max || own >= tunnels->max / CLIENT_PART) {
+    if (tunnels->count >= tunnels->max || own >= tunnels->max / CLIENT_SHARE) {
         return TT_FAIL(err, TT_EBUSY,
                        "too many sessions and pod proxy requests on this server, %u of them yours: close some, or use another server",
                        own);
@@ -25,7 +25,7 @@ int api_tunnel_take(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-void api_tunnel_give_back(struct api_request *rq)
+void api_tunnel_release(struct api_request *rq)
 {
     if (!tt_list_empty(&rq->tunnel)) {
         tt_list_remove(&rq->tunnel);

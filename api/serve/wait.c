@@ -24,7 +24,7 @@ static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
 }
 
 /* Builds the error for a read that could not be confirmed. */
-static int refuse_read(const struct tt_api_worker *worker, int code, struct tt_err *err)
+static int fail_read(const struct tt_api_worker *worker, int code, struct tt_err *err)
 {
     struct tt_cluster_status status;
     worker->api->config.cluster->status(worker->api->config.cluster, &status);
@@ -38,12 +38,12 @@ static int refuse_read(const struct tt_api_worker *worker, int code, struct tt_e
 }
 
 /* Calls rq->resume once the RBAC index covers the version and still allows the request. */
-static int go_on(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int authorize_and_resume(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    if (api_rules_wait(rq, version, rq->resume)) {
+    if (api_rbac_wait(rq, version, rq->resume)) {
         return TT_OK;
     }
-    int r = api_rules_confirm(rq, version, err);
+    int r = api_rbac_confirm(rq, version, err);
     return r ? r : rq->resume(rq, version, err);
 }
 
@@ -58,9 +58,9 @@ static void resume_request(struct api_request *rq, struct tt_version *version, i
     if (code == TT_ETIMEOUT) {
         r = TT_FAIL(&err, code, "Timeout: request did not complete within the allotted timeout");
     } else if (code) {
-        r = refuse_read(rq->worker, code, &err);
+        r = fail_read(rq->worker, code, &err);
     } else {
-        r = go_on(rq, version, &err);
+        r = authorize_and_resume(rq, version, &err);
     }
     api_settle(rq, r, &err);
 }
@@ -86,8 +86,8 @@ static void resume_all(struct tt_list *requests, struct tt_version *version, int
 void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
               int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err))
 {
-    rq->is_patient = true;
-    rq->wanted_revision = revision + 1;
+    rq->resumes_on_timeout = true;
+    rq->min_revision = revision + 1;
     rq->deadline_ms = api_now_ms(rq->worker) + wait_ms;
     park(rq, &rq->worker->waiting, API_WAITING, resume);
 }
@@ -100,7 +100,7 @@ void api_barrier(struct api_request *rq,
 }
 
 /* Returns a version at or above the read index, or NULL while a snapshot is being installed. */
-static struct tt_version *promised_version(struct tt_api_worker *worker,
+static struct tt_version *read_index_version(struct tt_api_worker *worker,
                                            const struct tt_read_op *op)
 {
     struct tt_version *version = tt_store_version(worker->api->config.store);
@@ -118,7 +118,7 @@ static struct tt_version *promised_version(struct tt_api_worker *worker,
 
 /* Retries requests in the next iteration, until they time out, while a snapshot replaces the
  * store. */
-static void ask_again(struct tt_api_worker *worker, struct tt_list *requests)
+static void retry_reads(struct tt_api_worker *worker, struct tt_list *requests)
 {
     const uint64_t wait_ns = (uint64_t)API_WRITE_WAIT_MS * 1000000;
     uint64_t now_ns = tt_clock_ns(worker->api->config.clock);
@@ -137,11 +137,11 @@ static void batch_done(struct tt_read_op *op)
 {
     struct api_batch *batch = op->ctx;
     struct tt_api_worker *worker = batch->worker;
-    worker->ops_out--;
+    worker->ops_in_flight--;
     tt_loop_mark(worker->loop, "api reads");
-    struct tt_version *version = op->code == TT_OK ? promised_version(worker, op) : NULL;
+    struct tt_version *version = op->code == TT_OK ? read_index_version(worker, op) : NULL;
     if (op->code == TT_OK && version == NULL) {
-        ask_again(worker, &batch->requests);
+        retry_reads(worker, &batch->requests);
     }
     resume_all(&batch->requests, version, op->code);
     tt_version_unref(version);
@@ -178,7 +178,7 @@ void api_reads_submit(struct tt_api_worker *worker)
         tt_list_push_back(&worker->free_batches, &batch->link);
         return;
     }
-    worker->ops_out++;
+    worker->ops_in_flight++;
 }
 
 /* ---- waiting for a revision ---- */
@@ -203,19 +203,19 @@ void api_read_version(struct api_request *rq,
         struct tt_err err;
         tt_err_init(&err);
         rq->resume = resume;
-        int r = go_on(rq, version, &err);
+        int r = authorize_and_resume(rq, version, &err);
         tt_version_unref(version);
         api_settle(rq, r, &err);
         return;
     }
     tt_version_unref(version);
-    rq->wanted_revision = rq->query.revision;
+    rq->min_revision = rq->query.revision;
     rq->deadline_ms = api_now_ms(rq->worker) + API_READ_WAIT_MS;
-    rq->is_patient = false;
+    rq->resumes_on_timeout = false;
     park(rq, &rq->worker->waiting, API_WAITING, resume);
 }
 
-static void fail_too_new(struct api_request *rq, uint64_t present)
+static void fail_too_new(struct api_request *rq, uint64_t current)
 {
     tt_list_remove(&rq->link);
     tt_sm_move(&rq->sm, API_RUNNING);
@@ -226,13 +226,13 @@ static void fail_too_new(struct api_request *rq, uint64_t present)
         tt_issues_add(causes, TT_ISSUE_TOO_NEW, TT_STR(""), "Too large resource version");
     }
     (void)TT_FAIL(&err, TT_ETIMEOUT, "Timeout: Too large resource version: %llu, current: %llu",
-                  (unsigned long long)rq->wanted_revision, (unsigned long long)present);
+                  (unsigned long long)rq->min_revision, (unsigned long long)current);
     api_fail(rq, &err);
 }
 
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick)
 {
-    uint64_t present = tt_version_revision(version);
+    uint64_t current = tt_version_revision(version);
     uint64_t now_ms = api_now_ms(worker);
     struct tt_list ready;
     struct tt_list late;
@@ -243,9 +243,9 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
         next = node->next;
         struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, link);
         bool is_late = tick && now_ms >= rq->deadline_ms;
-        if (rq->wanted_revision <= present || is_late) {
+        if (rq->min_revision <= current || is_late) {
             tt_list_remove(node);
-            bool is_ready = rq->wanted_revision <= present || rq->is_patient;
+            bool is_ready = rq->min_revision <= current || rq->resumes_on_timeout;
             tt_list_push_back(is_ready ? &ready : &late, node);
         }
     }
@@ -253,7 +253,7 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
         resume_request(TT_CONTAINER_OF(ready.next, struct api_request, link), version, TT_OK);
     }
     while (!tt_list_empty(&late)) {
-        fail_too_new(TT_CONTAINER_OF(late.next, struct api_request, link), present);
+        fail_too_new(TT_CONTAINER_OF(late.next, struct api_request, link), current);
     }
 }
 
@@ -262,32 +262,32 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
 /* Reports whether the RBAC index or the kinds that the request waits for are up to date. */
 static bool is_ready(const struct api_request *rq, const struct tt_version *version)
 {
-    return rq->wants_kinds ? tt_definitions_are_known(rq->worker->api->config.registry, version)
-                           : api_rules_cover(version, tt_rbac_revision(api_rules_of(rq->worker)));
+    return rq->waits_for_kinds ? tt_definitions_are_loaded(rq->worker->api->config.registry, version)
+                           : api_rbac_covers(version, tt_rbac_revision(api_rbac_index(rq->worker)));
 }
 
-static void wait_for_rules(struct api_request *rq, struct tt_version *version,
+static void wait_for_index(struct api_request *rq, struct tt_version *version,
                            int (*resume)(struct api_request *rq, struct tt_version *version,
                                          struct tt_err *err))
 {
-    TT_ASSERT(rq->unruled == NULL);
-    rq->unruled = tt_version_ref(version);
+    TT_ASSERT(rq->pending_version == NULL);
+    rq->pending_version = tt_version_ref(version);
     rq->resume = resume;
     rq->deadline_ms = api_now_ms(rq->worker) + API_WRITE_WAIT_MS;
-    tt_list_push_back(&rq->worker->unruled, &rq->link);
+    tt_list_push_back(&rq->worker->awaiting_rbac, &rq->link);
     tt_sm_move(&rq->sm, API_WAITING);
-    api_rules_follow(rq->worker->api);
+    api_rbac_refresh(rq->worker->api);
 }
 
-bool api_rules_wait(struct api_request *rq, struct tt_version *version,
+bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err))
 {
-    rq->wants_kinds = false;
-    if (!rq->by_rules || is_ready(rq, version)) {
+    rq->waits_for_kinds = false;
+    if (!rq->uses_rbac || is_ready(rq, version)) {
         return false;
     }
-    wait_for_rules(rq, version, resume);
+    wait_for_index(rq, version, resume);
     return true;
 }
 
@@ -295,31 +295,31 @@ bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err))
 {
-    rq->wants_kinds = true;
+    rq->waits_for_kinds = true;
     if (is_ready(rq, version)) {
         return false;
     }
-    wait_for_rules(rq, version, resume);
+    wait_for_index(rq, version, resume);
     return true;
 }
 
-void api_rules_resume(struct tt_api_worker *worker)
+void api_rbac_resume(struct tt_api_worker *worker)
 {
     uint64_t now_ms = api_now_ms(worker);
     struct tt_list ready;
     struct tt_list *next;
     tt_list_init(&ready);
-    for (struct tt_list *node = worker->unruled.next; node != &worker->unruled; node = next) {
+    for (struct tt_list *node = worker->awaiting_rbac.next; node != &worker->awaiting_rbac; node = next) {
         next = node->next;
         const struct api_request *rq = TT_CONTAINER_OF(node, struct api_request, link);
-        if (is_ready(rq, rq->unruled) || now_ms >= rq->deadline_ms) {
+        if (is_ready(rq, rq->pending_version) || now_ms >= rq->deadline_ms) {
             tt_list_remove(node);
             tt_list_push_back(&ready, node);
         }
     }
     while (!tt_list_empty(&ready)) {
         struct api_request *rq = TT_CONTAINER_OF(ready.next, struct api_request, link);
-        struct tt_version *version = TT_TAKE(rq->unruled);
+        struct tt_version *version = TT_TAKE(rq->pending_version);
         resume_request(rq, version, is_ready(rq, version) ? TT_OK : TT_ETIMEOUT);
         tt_version_unref(version);
     }
@@ -327,9 +327,9 @@ void api_rules_resume(struct tt_api_worker *worker)
 
 /* ---- waiting for webhooks ---- */
 
-static void answered(struct tt_asking *asking)
+static void on_reviews_done(struct tt_async_review *review)
 {
-    struct api_reviews *reviews = TT_CONTAINER_OF(asking, struct api_reviews, asking);
+    struct api_reviews *reviews = TT_CONTAINER_OF(review, struct api_reviews, async);
     struct api_request *rq = reviews->rq;
     struct tt_err err;
     if (rq == NULL) {
@@ -339,18 +339,18 @@ static void answered(struct tt_asking *asking)
     tt_err_init(&err);
     tt_loop_mark(reviews->worker->loop, "api reviews");
     struct tt_version *version = tt_store_version(reviews->worker->api->config.store);
-    api_settle(rq, asking->is_busy ? tt_ask_busy(&err) : reviews->resume(rq, version, &err), &err);
+    api_settle(rq, review->is_busy ? tt_async_review_busy(&err) : reviews->resume(rq, version, &err), &err);
     tt_version_unref(version);
 }
 
-int api_reviews_ask(struct api_request *rq,
+int api_reviews_send(struct api_request *rq,
                     int (*resume)(struct api_request *rq, struct tt_version *version,
                                   struct tt_err *err),
                     struct tt_err *err)
 {
     rq->reviews->resume = resume;
-    rq->reviews->asking.done = answered;
-    return tt_ask(&rq->reviews->asking, err);
+    rq->reviews->async.done = on_reviews_done;
+    return tt_async_review_start(&rq->reviews->async, err);
 }
 
 /* ---- writes ---- */
@@ -361,7 +361,7 @@ static void proposal_done(struct tt_propose_op *op)
     struct tt_api_worker *worker = proposal->worker;
     struct api_request *rq = proposal->rq;
     struct api_outcome outcome = {op->code, op->revision_first};
-    worker->ops_out--;
+    worker->ops_in_flight--;
     tt_loop_mark(worker->loop, "api writes");
     proposal->rq = NULL;
     tt_list_push_back(&worker->free_proposals, &proposal->link);
@@ -412,17 +412,17 @@ void api_propose(struct api_request *rq, struct tt_bytes *command,
         (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */
     }
     tt_list_push_back(&worker->corked, &proposal->link);
-    worker->ops_out++;
+    worker->ops_in_flight++;
     rq->proposal = proposal;
     tt_sm_move(&rq->sm, API_WRITING);
 }
 
 /* Fails a proposal that the proposer rejected. The proposer has consumed the command. */
-static void refuse(struct api_proposal *proposal, int code)
+static void reject_proposal(struct api_proposal *proposal, int code)
 {
     struct tt_api_worker *worker = proposal->worker;
     struct api_request *rq = proposal->rq;
-    worker->ops_out--;
+    worker->ops_in_flight--;
     proposal->rq = NULL;
     tt_list_push_back(&worker->free_proposals, &proposal->link);
     if (!rq) {
@@ -448,7 +448,7 @@ void api_writes_submit(struct tt_api_worker *worker)
         struct api_proposal *proposal = TT_CONTAINER_OF(node, struct api_proposal, link);
         int r = proposer->propose(proposer, &proposal->op);
         if (r) {
-            refuse(proposal, r);
+            reject_proposal(proposal, r);
         }
     }
     (void)uv_idle_stop(&worker->uncork); /* always succeeds */

@@ -21,7 +21,7 @@ enum {
     API_READ_WAIT_MS = 3000,   /* for a revision above the local one */
     API_WRITE_WAIT_MS = 10000, /* for a commit, if the client sets no timeout */
     API_TICK_MS = 250,
-    API_TICK_AT_REST_MS = 1000, /* while there are no requests */
+    API_TICK_IDLE_MS = 1000, /* while there are no requests */
     API_RANDOM_SIZE = 1024,     /* bytes per system call */
     API_SCRATCH_CHUNK_SIZE = 32 << 10,
     API_SCRATCH_SIZE_MAX = 64 << 20, /* worst case for one parsed object */
@@ -33,7 +33,7 @@ struct tt_api {
     uint32_t worker_count;
     struct tt_store_listener listener;                 /* wakes every worker */
     struct api_routing routing;                        /* immutable */
-    struct api_rules rules;                            /* RBAC cache, shared by all workers */
+    struct api_rbac_cache rbac_cache;                            /* RBAC cache, shared by all workers */
     uint64_t started_ms;                               /* wall clock, for metrics */
 };
 
@@ -58,8 +58,8 @@ struct api_proposal {
 struct api_guards {
     struct tt_list requests; /* agents' streams, which depend on pods */
     uint64_t revision;       /* changes are processed up to here */
-    struct tt_list ruled;    /* users' streams, which depend on RBAC */
-    uint64_t judged_by;      /* RBAC index revision of the last check */
+    struct tt_list by_rbac;    /* users' streams, which depend on RBAC */
+    uint64_t rbac_revision;      /* RBAC index revision of the last check */
 };
 /* Connections to agents, each serving one request (a session or a connection to a pod). Each uses
  * one of the server's file descriptors (tunnels.c). */
@@ -93,17 +93,17 @@ struct tt_api_worker {
     atomic_bool interested;        /* read by the store's writer; see note_interest */
     uint32_t listeners;            /* subscribers to every version (api_worker_listen) */
     uv_timer_t tick;               /* timeouts and feature hooks */
-    bool rests;                    /* ticking every API_TICK_IDLE_MS */
+    bool is_idle;                    /* ticking every API_TICK_IDLE_MS */
     uint32_t requests_open;        /* requests in progress */
     struct tt_list barrier;        /* requests waiting for a linearizable version */
     struct tt_list waiting;        /* requests waiting for a revision */
-    struct tt_list unruled;        /* requests waiting for the RBAC index or kinds */
+    struct tt_list awaiting_rbac;        /* requests waiting for the RBAC index or kinds */
     struct tt_rbac *rbac;          /* reference to the newest index; NULL at first */
     struct tt_list free_batches;   /* owned pool of struct api_batch */
     struct tt_list free_proposals; /* owned pool of struct api_proposal */
     struct tt_list corked;         /* proposals to submit at the end of the iteration */
     uv_idle_t uncork;              /* keeps the loop awake while corked is not empty */
-    uint32_t ops_out;           /* asynchronous operations in flight */
+    uint32_t ops_in_flight;           /* asynchronous operations in flight */
     struct tt_arena *scratch;   /* for one object; reset by its user and each turn */
     struct tt_buf key;          /* scratch for keys */
     struct tt_buf text;         /* scratch for encoded objects and small bodies */
@@ -166,8 +166,8 @@ void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 
 /* tunnels.c: reserves a connection to an agent until the request ends. Returns TT_EBUSY if the
  * total or the per-client limit is reached. */
-int api_tunnel_take(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-void api_tunnel_give_back(struct api_request *rq); /* no-op without a tunnel */
+int api_tunnel_acquire(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+void api_tunnel_release(struct api_request *rq); /* no-op without a tunnel */
 
 /* features.c: run the corresponding hook of every feature. */
 int api_features_open(struct tt_api_worker *worker, struct tt_err *err) TT_MUST_USE;

@@ -4,26 +4,26 @@
 
 #define MISSING "ActivityDoesNotExist"
 
-static void tell_it(struct states_call *call, const char *template)
+static void respond_activity(struct states_call *call, const char *template)
 {
-    states_tell(call,
+    states_respond(call,
                 TT_JSON_BUILD(call->doc, template, TT_IN(call->arn), TT_IN(call->title),
                               TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
 }
 
 /* Handles the create response. CreateActivity is idempotent. */
-static void create_heard(struct states_call *call)
+static void on_create(struct states_call *call)
 {
     if (call->http_status == 201 || call->http_status == 200) {
-        states_tell(
+        states_respond(
             call, TT_JSON_BUILD(call->doc, "{activityArn: %, creationDate: %}", TT_IN(call->arn),
                                 TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
     } else if (call->http_status == 409) {
-        const struct states_question question = {
-            .plural = "activities", .name = call->name, .next = create_heard};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "activities", .name = call->name, .next = on_create};
+        states_send(call, &request);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -36,48 +36,48 @@ static void create(struct states_call *call)
     call->name = states_object_name(call, call->title, TT_STR(""));
     call->arn = tt_workflow_arn(call->arena, "activity", call->title);
     bool is_titled = !tt_str_eq(call->name, call->title);
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = TT_HTTP_POST,
         .plural = "activities",
         .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: {title: %?, tags: %}}",
                               TT_IN(call->name), TT_IN(is_titled ? call->title : TT_STR("")),
                               TT_IN(states_tags(call))),
-        .next = create_heard};
-    states_ask(call, &question);
+        .next = on_create};
+    states_send(call, &request);
 }
 
-static void describe_heard(struct states_call *call)
+static void on_describe(struct states_call *call)
 {
     if (call->http_status == 200) {
-        tell_it(call, "{activityArn: %, name: %, creationDate: %}");
+        respond_activity(call, "{activityArn: %, name: %, creationDate: %}");
     } else if (call->http_status == 404) {
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
-void states_ask_activity(struct states_call *call, enum tt_http_method method,
+void states_send_activity(struct states_call *call, enum tt_http_method method,
                          void (*next)(struct states_call *call))
 {
-    if (states_title(call, "activityArn", "activity", MISSING)) {
-        const struct states_question question = {
+    if (states_parse_arn(call, "activityArn", "activity", MISSING)) {
+        const struct states_subrequest request = {
             .method = method,
             .plural = "activities",
             .name = states_object_name(call, call->title, TT_STR("")),
             .next = next};
-        states_ask(call, &question);
+        states_send(call, &request);
     }
 }
 
 static void describe(struct states_call *call)
 {
-    states_ask_activity(call, TT_HTTP_GET, describe_heard);
+    states_send_activity(call, TT_HTTP_GET, on_describe);
 }
 
 static void delete (struct states_call *call)
 {
-    states_ask_activity(call, TT_HTTP_DELETE, states_tell_deleted);
+    states_send_activity(call, TT_HTTP_DELETE, states_respond_deleted);
 }
 
 static bool add_listed(const struct states_call *call, yyjson_val *activity, yyjson_mut_val *list)
@@ -89,9 +89,9 @@ static bool add_listed(const struct states_call *call, yyjson_val *activity, yyj
                             TT_IN(states_time(call, activity, "metadata.creationTimestamp"))));
 }
 
-static void list_heard(struct states_call *call)
+static void on_list(struct states_call *call)
 {
-    states_tell_list(call, "activities", add_listed);
+    states_respond_list(call, "activities", add_listed);
 }
 
 static void list(struct states_call *call)
@@ -99,9 +99,9 @@ static void list(struct states_call *call)
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, 4096);
     if (states_page(call, STATES_TOKEN_MAX, &query)) {
-        const struct states_question question = {
-            .plural = "activities", .part = query.ptr, .next = list_heard};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "activities", .suffix = query.ptr, .next = on_list};
+        states_send(call, &request);
     }
 }
 

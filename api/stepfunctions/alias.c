@@ -4,35 +4,35 @@
 
 #include <inttypes.h>
 
-enum { TRIES_MAX = 10, NAME_MAX_SIZE = 80, ROUTES_MAX = 2, WHOLE = 100 };
+enum { TRIES_MAX = 10, NAME_MAX_SIZE = 80, ROUTES_MAX = 2, WEIGHT_TOTAL = 100 };
 #define MISSING "ResourceNotFound"
 #define PATTERN "^(?=.*[a-zA-Z_\\-\\.])[a-zA-Z0-9_\\-\\.]+$"
 
-static void ask_alias(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
+static void request_alias(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
                       void (*next)(struct states_call *call))
 {
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = method,
         .plural = "statemachinealiases",
         .name = tt_workflow_alias_name(call->arena, call->machine, call->alias),
         .body = body,
         .next = next};
-    states_ask(call, &question);
+    states_send(call, &request);
 }
 
 static bool read_arn(struct states_call *call)
 {
-    bool is_good = states_choice(call, "stateMachineAliasArn", MISSING);
-    if (is_good && call->alias.len == 0) {
+    bool ok = states_parse_target(call, "stateMachineAliasArn", MISSING);
+    if (ok && call->alias.len == 0) {
         states_fail(call, "ValidationException", "'%.*s' is not a state machine alias",
                     TT_STR_ARG(call->arn));
     }
-    return is_good && call->alias.len > 0;
+    return ok && call->alias.len > 0;
 }
 
 /* ---- routing configuration ---- */
 
-static bool refuse(struct states_call *call, const char *what)
+static bool reject_routing(struct states_call *call, const char *what)
 {
     states_fail(call, "ValidationException", "Invalid routing configuration: %s", what);
     return false;
@@ -48,20 +48,20 @@ static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val
         states_fail(call, "InvalidArn", "Invalid Arn: 'Invalid ARN prefix: %.*s'", TT_STR_ARG(arn));
         return false;
     }
-    const struct tt_workflow_choice choice =
-        tt_workflow_choice(tt_str_starts(arn, prefix) ? tt_str_skip(arn, prefix.len) : arn);
-    if (choice.version == 0) {
-        return refuse(call, "each item must specify a version ARN");
+    const struct tt_workflow_target target =
+        tt_workflow_target(tt_str_starts(arn, prefix) ? tt_str_skip(arn, prefix.len) : arn);
+    if (target.version == 0) {
+        return reject_routing(call, "each item must specify a version ARN");
     }
-    if (call->title.len > 0 && !tt_str_eq(call->title, choice.title)) {
-        return refuse(call, "all versions must belong to the same state machine");
+    if (call->title.len > 0 && !tt_str_eq(call->title, target.title)) {
+        return reject_routing(call, "all versions must belong to the same state machine");
     }
-    if (weight < 0 || weight > WHOLE) {
-        return refuse(call, "weights must be between 0 and 100");
+    if (weight < 0 || weight > WEIGHT_TOTAL) {
+        return reject_routing(call, "weights must be between 0 and 100");
     }
-    call->title = choice.title;
+    call->title = target.title;
     return yyjson_mut_arr_append(routes, TT_JSON_BUILD(call->doc, "{version: %, weight: %}",
-                                                       TT_IN(choice.version), TT_IN(weight)));
+                                                       TT_IN(target.version), TT_IN(weight)));
 }
 
 /* Parses routingConfiguration. Returns NULL after responding with an error. */
@@ -85,13 +85,13 @@ static yyjson_mut_val *read_routes(struct states_call *call)
         }
         sum += tt_json_get_i64(item, "weight", 0);
     }
-    if (sum != WHOLE) {
-        (void)refuse(call, "the weights must add up to 100");
+    if (sum != WEIGHT_TOTAL) {
+        (void)reject_routing(call, "the weights must add up to 100");
         return NULL;
     }
     if (count > 1 && tt_json_mut_get_i64(yyjson_mut_arr_get(routes, 0), "version", 0) ==
                          tt_json_mut_get_i64(yyjson_mut_arr_get(routes, 1), "version", 0)) {
-        (void)refuse(call, "the versions must be distinct");
+        (void)reject_routing(call, "the versions must be distinct");
         return NULL;
     }
     return routes;
@@ -99,12 +99,12 @@ static yyjson_mut_val *read_routes(struct states_call *call)
 
 /* ---- create ---- */
 
-static void ask_to_create(struct states_call *call);
+static void send_create(struct states_call *call);
 
-static void tell_made(struct states_call *call)
+static void respond_created(struct states_call *call)
 {
     struct tt_str arn = tt_workflow_alias_arn(call->arena, call->title, call->alias);
-    states_tell(call,
+    states_respond(call,
                 TT_JSON_BUILD(call->doc, "{stateMachineAliasArn: %, creationDate: %}", TT_IN(arn),
                               TT_IN(states_time(call, call->out, "metadata.creationTimestamp"))));
 }
@@ -112,23 +112,23 @@ static void tell_made(struct states_call *call)
 static bool is_same(struct states_call *call)
 {
     yyjson_mut_val *routes = read_routes(call);
-    yyjson_val *there = tt_json_get(call->out, "spec.routes");
+    yyjson_val *existing = tt_json_get(call->out, "spec.routes");
     return tt_str_eq(tt_json_get_str(call->out, "spec.description"),
                      states_text(call, "description")) &&
-           tt_json_equal(routes, yyjson_val_mut_copy(call->doc, there));
+           tt_json_equal(routes, yyjson_val_mut_copy(call->doc, existing));
 }
 
 /* Handles an existing alias with the same name. Creation succeeds if the alias is identical. */
-static void taken_heard(struct states_call *call)
+static void on_existing(struct states_call *call)
 {
     if (call->http_status == 404 && ++call->tries < TRIES_MAX) {
-        ask_to_create(call);
+        send_create(call);
     } else if (call->http_status != 200) {
-        states_refuse(call);
-    } else if (states_await_removal(call, ask_to_create)) {
+        states_forward_error(call);
+    } else if (states_await_removal(call, send_create)) {
         return;
     } else if (is_same(call)) {
-        tell_made(call);
+        respond_created(call);
     } else {
         states_fail(call, "ConflictException",
                     "Alias '%.*s' already exists with a different configuration",
@@ -136,45 +136,45 @@ static void taken_heard(struct states_call *call)
     }
 }
 
-static void create_heard(struct states_call *call)
+static void on_create(struct states_call *call)
 {
     if (call->http_status == 201) {
-        tell_made(call);
+        respond_created(call);
     } else if (call->http_status == 409) {
-        ask_alias(call, TT_HTTP_GET, NULL, taken_heard);
+        request_alias(call, TT_HTTP_GET, NULL, on_existing);
     } else if (call->http_status == 413) {
         states_fail(call, "ServiceQuotaExceededException", "%.*s",
                     TT_STR_ARG(tt_json_get_str(call->out, "message")));
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
-static void ask_to_create(struct states_call *call)
+static void send_create(struct states_call *call)
 {
     yyjson_mut_val *spec = TT_JSON_BUILD(
         call->doc, "{stateMachine: %, title: %, description: %?, routes: %}", TT_IN(call->machine),
         TT_IN(call->alias), TT_IN(states_text(call, "description")), TT_IN(read_routes(call)));
     struct tt_str name = tt_workflow_alias_name(call->arena, call->machine, call->alias);
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = TT_HTTP_POST,
         .plural = "statemachinealiases",
         .body =
             TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(name), TT_IN(spec)),
-        .next = create_heard};
-    states_ask(call, &question);
+        .next = on_create};
+    states_send(call, &request);
 }
 
-static void machine_heard(struct states_call *call)
+static void on_machine(struct states_call *call)
 {
     if (call->http_status == 200) {
         call->object = call->out;
-        ask_to_create(call);
+        send_create(call);
     } else if (call->http_status == 404) {
         call->arn = tt_workflow_arn(call->arena, "stateMachine", call->title);
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -206,39 +206,39 @@ static void create(struct states_call *call)
         return;
     }
     call->machine = states_object_name(call, call->title, TT_STR(""));
-    const struct states_question question = {
-        .plural = "statemachines", .name = call->machine, .next = machine_heard};
-    states_ask(call, &question);
+    const struct states_subrequest request = {
+        .plural = "statemachines", .name = call->machine, .next = on_machine};
+    states_send(call, &request);
 }
 
 /* ---- describe, update, delete ---- */
 
-static void describe_heard(struct states_call *call)
+static void on_describe(struct states_call *call)
 {
     size_t i, count;
     yyjson_val *route;
     yyjson_mut_val *routes = yyjson_mut_arr(call->doc);
     if (call->http_status == 404) {
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
         return;
     }
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
         return;
     }
     yyjson_arr_foreach(tt_json_get(call->out, "spec.routes"), i, count, route)
     {
         struct tt_str arn =
             tt_workflow_version_arn(call->arena, call->title, tt_json_get_i64(route, "version", 0));
-        yyjson_mut_val *told =
+        yyjson_mut_val *item =
             TT_JSON_BUILD(call->doc, "{stateMachineVersionArn: %, weight: %}", TT_IN(arn),
                           TT_IN(tt_json_get_i64(route, "weight", 0)));
-        if (!yyjson_mut_arr_append(routes, told)) {
-            states_tell(call, NULL);
+        if (!yyjson_mut_arr_append(routes, item)) {
+            states_respond(call, NULL);
             return;
         }
     }
-    states_tell(call,
+    states_respond(call,
                 TT_JSON_BUILD(call->doc,
                               "{stateMachineAliasArn: %, name: %, description: %?, "
                               "routingConfiguration: %, creationDate: %, updateDate: %}",
@@ -251,19 +251,19 @@ static void describe_heard(struct states_call *call)
 static void describe(struct states_call *call)
 {
     if (read_arn(call)) {
-        ask_alias(call, TT_HTTP_GET, NULL, describe_heard);
+        request_alias(call, TT_HTTP_GET, NULL, on_describe);
     }
 }
 
-static void update_heard(struct states_call *call)
+static void on_update(struct states_call *call)
 {
     if (call->http_status == 200) {
-        states_tell(call, TT_JSON_BUILD(call->doc, "{updateDate: %}",
+        states_respond(call, TT_JSON_BUILD(call->doc, "{updateDate: %}",
                                         TT_IN(states_time(call, call->out, "status.updateTime"))));
     } else if (call->http_status == 404) {
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -285,17 +285,17 @@ static void update(struct states_call *call)
                     "Either the description or the routingConfiguration must be specified");
         return;
     }
-    bool is_good = (description == NULL || tt_json_put_str(call->doc, spec, TT_STR("description"),
+    bool ok = (description == NULL || tt_json_put_str(call->doc, spec, TT_STR("description"),
                                                            states_text(call, "description"))) &&
                    (routes == NULL || tt_json_put(call->doc, spec, TT_STR("routes"), routes));
-    ask_alias(call, TT_HTTP_PATCH,
-              TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(is_good ? spec : NULL)), update_heard);
+    request_alias(call, TT_HTTP_PATCH,
+              TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(ok ? spec : NULL)), on_update);
 }
 
 static void delete (struct states_call *call)
 {
     if (read_arn(call)) {
-        ask_alias(call, TT_HTTP_DELETE, NULL, states_tell_deleted);
+        request_alias(call, TT_HTTP_DELETE, NULL, states_respond_deleted);
     }
 }
 
@@ -307,12 +307,12 @@ static bool is_listed(const struct states_call *call, yyjson_val *alias)
 {
     size_t i, count;
     yyjson_val *route;
-    bool leads = call->version == 0;
+    bool is_routed = call->version == 0;
     yyjson_arr_foreach(tt_json_get(alias, "spec.routes"), i, count, route)
     {
-        leads = leads || tt_json_get_i64(route, "version", 0) == call->version;
+        is_routed = is_routed || tt_json_get_i64(route, "version", 0) == call->version;
     }
-    return leads && states_is_of_machine(call, alias);
+    return is_routed && states_is_owned(call, alias);
 }
 
 static bool add_listed(const struct states_call *call, yyjson_val *alias, yyjson_mut_val *list)
@@ -326,9 +326,9 @@ static bool add_listed(const struct states_call *call, yyjson_val *alias, yyjson
                              TT_IN(states_time(call, alias, "metadata.creationTimestamp"))));
 }
 
-static void list_heard(struct states_call *call)
+static void on_list(struct states_call *call)
 {
-    states_tell_list(call, "stateMachineAliases", add_listed);
+    states_respond_list(call, "stateMachineAliases", add_listed);
 }
 
 static void list_found(struct states_call *call)
@@ -336,30 +336,30 @@ static void list_found(struct states_call *call)
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, 4096);
     if (call->http_status == 404) {
-        states_missing(call, "StateMachineDoesNotExist");
+        states_fail_missing(call, "StateMachineDoesNotExist");
     } else if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
     } else if (states_page(call, STATES_TOKEN_MAX, &query)) {
         call->object = call->out;
         tt_buf_printf(&query, "&fieldSelector=spec.stateMachine%%3D%.*s",
                       TT_STR_ARG(call->machine));
-        const struct states_question question = {
-            .plural = "statemachinealiases", .part = query.ptr, .next = list_heard};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "statemachinealiases", .suffix = query.ptr, .next = on_list};
+        states_send(call, &request);
     }
 }
 
 static void list(struct states_call *call)
 {
-    if (!states_choice(call, "stateMachineArn", "StateMachineDoesNotExist")) {
+    if (!states_parse_target(call, "stateMachineArn", "StateMachineDoesNotExist")) {
         return;
     }
     if (call->alias.len > 0) {
-        states_missing(call, "StateMachineDoesNotExist");
+        states_fail_missing(call, "StateMachineDoesNotExist");
     } else {
-        const struct states_question question = {
+        const struct states_subrequest request = {
             .plural = "statemachines", .name = call->machine, .next = list_found};
-        states_ask(call, &question);
+        states_send(call, &request);
     }
 }
 

@@ -17,7 +17,7 @@ enum { PATH_SIZE_MAX = 8 << 10, BODY_PADDING = 64, PAGE_MAX = 1000, PAGE_DEFAULT
 
 /* ---- responses ---- */
 
-static void tell(struct states_call *call, int http_status, yyjson_mut_val *value)
+static void respond(struct states_call *call, int http_status, yyjson_mut_val *value)
 {
     struct tt_buf *text = &call->rq->worker->text;
     tt_buf_reset(text);
@@ -25,22 +25,22 @@ static void tell(struct states_call *call, int http_status, yyjson_mut_val *valu
         tt_json_mut_write(text, value);
     }
     if (value == NULL || !tt_buf_ok(text)) {
-        api_tell(
+        api_dialect_respond(
             call->rq, 500, CONTENT_TYPE,
             TT_STR("{\"__type\":\"InternalFailure\",\"message\":\"the answer is too large\"}"));
         return;
     }
-    api_tell(call->rq, http_status, CONTENT_TYPE, tt_buf_view(text));
+    api_dialect_respond(call->rq, http_status, CONTENT_TYPE, tt_buf_view(text));
 }
 
-void states_tell(struct states_call *call, yyjson_mut_val *result)
+void states_respond(struct states_call *call, yyjson_mut_val *result)
 {
-    tell(call, 200, result);
+    respond(call, 200, result);
 }
 
 static void fail(struct states_call *call, int http_status, const char *type, struct tt_str message)
 {
-    tell(call, http_status,
+    respond(call, http_status,
          TT_JSON_BUILD(call->doc, "{__type: %, message: %}", TT_IN(type), TT_IN(message)));
 }
 
@@ -55,7 +55,7 @@ void states_fail(struct states_call *call, const char *type, const char *fmt, ..
     fail(call, 400, type, tt_buf_view(&message));
 }
 
-void states_refuse(struct states_call *call)
+void states_forward_error(struct states_call *call)
 {
     static const struct {
         int from;         /* HTTP status of the subrequest */
@@ -79,35 +79,35 @@ void states_refuse(struct states_call *call)
     fail(call, 400, "ValidationException", message);
 }
 
-void states_tell_deleted(struct states_call *call)
+void states_respond_deleted(struct states_call *call)
 {
     if (call->http_status == 200 || call->http_status == 404) {
-        states_tell(call, yyjson_mut_obj(call->doc));
+        states_respond(call, yyjson_mut_obj(call->doc));
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
-void states_tell_list(struct states_call *call, const char *name,
+void states_respond_list(struct states_call *call, const char *name,
                       bool (*add)(const struct states_call *call, yyjson_val *object,
                                   yyjson_mut_val *list))
 {
     size_t i, count;
     yyjson_val *object;
     yyjson_mut_val *list = yyjson_mut_arr(call->doc);
-    bool is_good = list != NULL;
+    bool ok = list != NULL;
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
         return;
     }
     yyjson_arr_foreach(yyjson_obj_get(call->out, "items"), i, count, object)
     {
-        is_good = is_good && add(call, object, list);
+        ok = ok && add(call, object, list);
     }
     yyjson_mut_val *result = TT_JSON_BUILD(call->doc, "{nextToken: %?}",
                                            TT_IN(tt_json_get_str(call->out, "metadata.continue")));
-    is_good = is_good && tt_json_put(call->doc, result, tt_str_c(name), list);
-    states_tell(call, is_good ? result : NULL);
+    ok = ok && tt_json_put(call->doc, result, tt_str_c(name), list);
+    states_respond(call, ok ? result : NULL);
 }
 
 /* ---- subrequests ---- */
@@ -130,49 +130,49 @@ static struct tt_str body_of(const struct states_call *call, yyjson_mut_val *bod
     return tt_str(copy, text->len);
 }
 
-void states_ask(struct states_call *call, const struct states_question *question)
+void states_send(struct states_call *call, const struct states_subrequest *request)
 {
     struct tt_http_request *http = tt_arena_alloc(call->arena, sizeof *http);
-    struct tt_str part = tt_str_c(question->part != NULL ? question->part : "");
-    struct tt_str body = body_of(call, question->body);
+    struct tt_str suffix = tt_str_c(request->suffix != NULL ? request->suffix : "");
+    struct tt_str body = body_of(call, request->body);
     char *path =
         tt_arena_printf(call->arena, "/apis/workflow.tutti.dev/v1/namespaces/%.*s/%s%s%.*s%.*s",
-                        TT_STR_ARG(call->ns), question->plural, question->name.len > 0 ? "/" : "",
-                        TT_STR_ARG(question->name), TT_STR_ARG(part));
+                        TT_STR_ARG(call->ns), request->plural, request->name.len > 0 ? "/" : "",
+                        TT_STR_ARG(request->name), TT_STR_ARG(suffix));
     if (http == NULL || path == NULL || body.ptr == NULL) {
         states_fail(call, "ValidationException", "the request is too large");
         return;
     }
     struct tt_str rest = tt_str_c(path), target;
     (void)tt_str_cut(&rest, '?', &target); /* never NULL here */
-    bool is_patch = question->method == TT_HTTP_PATCH;
+    bool is_patch = request->method == TT_HTTP_PATCH;
     *http =
-        (struct tt_http_request){.method = question->method,
+        (struct tt_http_request){.method = request->method,
                                  .path = target,
                                  .query = rest,
                                  .content_type = is_patch ? TT_STR("application/merge-patch+json")
                                                           : TT_STR("application/json"),
                                  .body = body};
-    if (question->is_brief) {
+    if (request->is_metadata_only) {
         http->accept = TT_STR("application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1");
     }
-    call->next = question->next;
-    api_ask(call->rq, http);
+    call->next = request->next;
+    api_subrequest(call->rq, http);
 }
 
-static void hear(struct api_request *rq, int http_status, struct tt_str body)
+static void on_response(struct api_request *rq, int http_status, struct tt_str body)
 {
-    struct states_call *call = rq->told;
+    struct states_call *call = rq->dialect_op;
     yyjson_doc *doc = NULL;
     if (call == NULL) { /* failed before any subrequest */
         call = tt_arena_alloc(rq->arena, sizeof *call);
-        yyjson_mut_doc *own = tt_json_new(rq->arena);
-        if (call == NULL || own == NULL) {
-            api_tell(rq, 503, CONTENT_TYPE, TT_STR("{\"__type\":\"ServiceUnavailable\"}"));
+        yyjson_mut_doc *response_doc = tt_json_new(rq->arena);
+        if (call == NULL || response_doc == NULL) {
+            api_dialect_respond(rq, 503, CONTENT_TYPE, TT_STR("{\"__type\":\"ServiceUnavailable\"}"));
             return;
         }
         *call =
-            (struct states_call){.rq = rq, .arena = rq->arena, .doc = own, .next = states_refuse};
+            (struct states_call){.rq = rq, .arena = rq->arena, .doc = response_doc, .next = states_forward_error};
     }
     int r = tt_json_read(rq->arena, body, &doc, NULL);
     call->http_status = http_status;
@@ -187,7 +187,7 @@ static const struct states_operation *find(struct tt_str target)
     static const struct states_operation *const lists[] = {
         states_machine_operations,   states_version_operations,  states_alias_operations,
         states_execution_operations, states_activity_operations, states_task_operations,
-        states_tag_operations,       states_trial_operations};
+        states_tag_operations,       states_test_state_operations};
     if (!tt_str_starts(target, TT_STR(TARGET))) {
         return NULL;
     }
@@ -207,16 +207,16 @@ static int begin(struct api_request *rq, struct tt_err *err)
     struct states_call *call = tt_arena_alloc(rq->arena, sizeof *call);
     struct tt_str target = tt_signature_header(rq->http, TT_STR("x-amz-target"));
     struct tt_str user = rq->subject.user, body = rq->http->body, ns;
-    yyjson_mut_doc *made = tt_json_new(rq->arena);
+    yyjson_mut_doc *response_doc = tt_json_new(rq->arena);
     yyjson_doc *doc = NULL;
-    if (call == NULL || made == NULL) {
+    if (call == NULL || response_doc == NULL) {
         return api_no_memory(err);
     }
     TT_ASSERT(tt_str_starts(user, TT_STR(ACCOUNT))); /* only service accounts sign requests */
     user = tt_str_skip(user, sizeof ACCOUNT - 1);
     (void)tt_str_cut(&user, ':', &ns); /* never NULL here */
-    *call = (struct states_call){.rq = rq, .arena = rq->arena, .doc = made, .ns = ns};
-    rq->told = call;
+    *call = (struct states_call){.rq = rq, .arena = rq->arena, .doc = response_doc, .ns = ns};
+    rq->dialect_op = call;
     const struct states_operation *operation = find(target);
     if (operation == NULL) {
         states_fail(call, "UnknownOperationException", "unknown operation %.*s",
@@ -238,7 +238,7 @@ static void free_state(void *state)
     states_work_free(state);
 }
 
-const struct api_dialect tt_states_dialect = {begin, hear, free_state};
+const struct api_dialect tt_states_dialect = {begin, on_response, free_state};
 
 /* ---- request and response fields ---- */
 

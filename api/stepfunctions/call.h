@@ -14,7 +14,7 @@
 #include "lib/json/build.h"
 #include "model/kinds/workflow/workflow.h"
 
-struct trial; /* test_state.h */
+struct test_state; /* test_state.h */
 
 struct states_call {
     struct api_request *rq;                 /* borrowed */
@@ -39,8 +39,8 @@ struct states_call {
     uint64_t revision;                       /* last seen revision of the awaited object */
     uint64_t deadline_ms;                    /* monotonic; when waiting ends */
     unsigned tries;                          /* writes retried after a conflict */
-    struct trial *trial;                     /* set during TestState */
-    bool is_second;                          /* this is the second lookup */
+    struct test_state *test_state;                     /* set during TestState */
+    bool is_retry;                          /* this is the second lookup */
     bool is_sync;                            /* respond when the execution ends */
 };
 struct states_operation {
@@ -49,32 +49,32 @@ struct states_operation {
 };
 extern const struct states_operation states_machine_operations[], states_execution_operations[],
     states_version_operations[], states_alias_operations[], states_activity_operations[],
-    states_task_operations[], states_tag_operations[], states_trial_operations[];
+    states_task_operations[], states_tag_operations[], states_test_state_operations[];
 /* Each table ends with a NULL name. */
 
-struct states_question {
+struct states_subrequest {
     enum tt_http_method method; /* PATCH sends a merge patch */
     const char *plural;         /* resource name */
     struct tt_str name;         /* object name; "": the collection */
-    const char *part;           /* URL suffix: "/status", "?limit=5"; may be NULL */
+    const char *suffix;           /* URL suffix: "/status", "?limit=5"; may be NULL */
     yyjson_mut_val *body;       /* may be NULL */
-    bool is_brief;              /* request only metadata */
+    bool is_metadata_only;              /* request only metadata */
     void (*next)(struct states_call *call); /* handles the response */
 };
-void states_ask(struct states_call *call, const struct states_question *question);
+void states_send(struct states_call *call, const struct states_subrequest *request);
 /* Reads this server's local state, which may be slightly stale. A 404 must be confirmed with a
  * linearizable read. */
-#define STATES_NEAR "?resourceVersion=0"
+#define STATES_LOCAL_READ "?resourceVersion=0"
 
-void states_tell(struct states_call *call, yyjson_mut_val *result); /* NULL: out of memory */
+void states_respond(struct states_call *call, yyjson_mut_val *result); /* NULL: out of memory */
 /* Responds with an error. type is the error name that the SDKs know. */
 void states_fail(struct states_call *call, const char *type, const char *fmt, ...) TT_PRINTF(3, 4);
-void states_refuse(struct states_call *call); /* forwards the last subrequest's error */
+void states_forward_error(struct states_call *call); /* forwards the last subrequest's error */
 /* Responds to a delete after its DELETE subrequest. A missing object counts as deleted. */
-void states_tell_deleted(struct states_call *call);
+void states_respond_deleted(struct states_call *call);
 /* Responds with a page of a collection as the member `name`, after its GET subrequest. add appends
  * the entry for an object, if any, and returns false if out of memory. */
-void states_tell_list(struct states_call *call, const char *name,
+void states_respond_list(struct states_call *call, const char *name,
                       bool (*add)(const struct states_call *call, yyjson_val *object,
                                   yyjson_mut_val *list));
 
@@ -95,13 +95,13 @@ yyjson_mut_val *states_json_text(const struct states_call *call, yyjson_val *val
 /* names.c: parses the ARN of this kind ("stateMachine") in a request member into call->arn and
  * call->title. Returns false after responding with InvalidArn or the error `missing`
  * ("StateMachineDoesNotExist"). */
-bool states_title(struct states_call *call, const char *member, const char *kind,
+bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                   const char *missing);
 /* Parses the ARN of a state machine, version or alias into call->title, machine, version and alias.
  * Returns false after responding with an error. */
-bool states_choice(struct states_call *call, const char *member, const char *missing);
+bool states_parse_target(struct states_call *call, const char *member, const char *missing);
 /* Responds with an error such as "State Machine Does Not Exist: 'arn:...'". */
-void states_missing(struct states_call *call, const char *type);
+void states_fail_missing(struct states_call *call, const char *type);
 /* Validates a name given by the client. Returns false after responding with an error. */
 bool states_check_name(struct states_call *call, struct tt_str title);
 /* Returns the object name for a title: the title itself if it is a valid name and salt is "". */
@@ -126,13 +126,13 @@ bool states_check_description(struct states_call *call, struct tt_str descriptio
                               const char *member);
 /* Reports whether a version or alias belongs to call->object, and not to an earlier state machine
  * with the same name. */
-bool states_is_of_machine(const struct states_call *call, yyjson_val *version);
+bool states_is_owned(const struct states_call *call, yyjson_val *version);
 /* If the object just read belongs to an earlier state machine with the same name, waits for its
  * removal, calls retry and returns true. Returns false if it belongs to call->object or the wait
  * has timed out. */
-bool states_await_removal(struct states_call *call, void (*again)(struct states_call *call));
+bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call));
 /* Gets the version or alias of call->machine that the ARN named. */
-void states_ask_chosen(struct states_call *call, const char *part,
+void states_get_target(struct states_call *call, const char *suffix,
                        void (*next)(struct states_call *call));
 /* state_machine.c: returns the revision ID of a state machine, or the one that a version was
  * published from. The initial revision is "". */
@@ -158,9 +158,9 @@ yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machi
 /* tags.c: returns the request's tags as an object, or NULL if out of memory. */
 yyjson_mut_val *states_tags(struct states_call *call);
 /* activity.c: sends a subrequest for the Activity named by the request's activityArn. */
-void states_ask_activity(struct states_call *call, enum tt_http_method method,
+void states_send_activity(struct states_call *call, enum tt_http_method method,
                          void (*next)(struct states_call *call));
 /* history.c: implements GetExecutionHistory. */
-void states_tell_history(struct states_call *call);
+void states_get_history(struct states_call *call);
 
 #endif

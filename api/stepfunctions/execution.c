@@ -15,36 +15,36 @@ enum { SYNC_MS_MAX = 300 * 1000 };
 
 /* ---- lookup ---- */
 
-static bool is_it(const struct states_call *call)
+static bool is_match(const struct states_call *call)
 {
     return call->http_status == 200 &&
            tt_str_eq(tt_json_get_str(call->out, "spec.stateMachine"), call->machine) &&
            tt_str_eq(tt_workflow_title(call->out), call->title);
 }
 
-static void find_heard(struct states_call *call);
+static void on_find(struct states_call *call);
 
-static void ask_for(struct states_call *call)
+static void get_execution(struct states_call *call)
 {
-    struct tt_str salt = call->is_second ? call->machine : TT_STR("");
+    struct tt_str salt = call->is_retry ? call->machine : TT_STR("");
     call->name = states_object_name(call, call->title, salt);
-    const struct states_question question = {
-        .plural = "executions", .name = call->name, .next = find_heard};
-    states_ask(call, &question);
+    const struct states_subrequest request = {
+        .plural = "executions", .name = call->name, .next = on_find};
+    states_send(call, &request);
 }
 
-static void find_heard(struct states_call *call)
+static void on_find(struct states_call *call)
 {
-    if (is_it(call)) {
+    if (is_match(call)) {
         call->object = call->out;
         call->found(call);
     } else if (call->http_status != 200 && call->http_status != 404) {
-        states_refuse(call);
-    } else if (!call->is_second) {
-        call->is_second = true;
-        ask_for(call);
+        states_forward_error(call);
+    } else if (!call->is_retry) {
+        call->is_retry = true;
+        get_execution(call);
     } else {
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
     }
 }
 
@@ -53,13 +53,13 @@ void states_find_execution(struct states_call *call, const char *member,
 {
     struct tt_str machine;
     bool is_express = tt_str_starts(states_text(call, member), TT_STR(TT_ARN_PREFIX "express:"));
-    if (!states_title(call, member, is_express ? "express" : "execution", MISSING)) {
+    if (!states_parse_arn(call, member, is_express ? "express" : "execution", MISSING)) {
         return;
     }
     (void)tt_str_cut(&call->title, ':', &machine); /* never NULL here */
     call->machine = states_object_name(call, machine, TT_STR(""));
     call->found = found;
-    ask_for(call);
+    get_execution(call);
 }
 
 /* ---- describe ---- */
@@ -81,7 +81,7 @@ static struct tt_str machine_title(const struct states_call *call)
 
 /* Adds the ARNs of the version and alias that started the execution. machine is the state machine's
  * title. */
-static bool add_choice(const struct states_call *call, yyjson_mut_val *to, struct tt_str machine,
+static bool add_target_arns(const struct states_call *call, yyjson_mut_val *to, struct tt_str machine,
                        yyjson_val *execution)
 {
     struct tt_str version = tt_workflow_version_arn(call->arena, machine,
@@ -117,7 +117,7 @@ static yyjson_mut_val *included(const struct states_call *call, yyjson_val *valu
     return TT_JSON_BUILD(call->doc, "{included: %}", TT_IN((bool)true));
 }
 
-static void tell_execution(struct states_call *call)
+static void respond_execution(struct states_call *call)
 {
     yyjson_val *execution = call->object;
     yyjson_val *input = tt_json_get(execution, "spec.input");
@@ -134,42 +134,42 @@ static void tell_execution(struct states_call *call)
         TT_IN(tt_json_get_str(execution, "status.cause")),
         TT_IN(tt_json_get_i64(execution, "status.redriveCount", 0)),
         TT_IN(is_redrivable(execution) ? "REDRIVABLE" : "NOT_REDRIVABLE"));
-    bool is_good =
-        add_choice(call, result, machine_title(call), execution) &&
+    bool ok =
+        add_target_arns(call, result, machine_title(call), execution) &&
         add(call, result, "stopDate", states_time(call, execution, "status.completionTime")) &&
         add(call, result, "redriveDate", states_time(call, execution, "status.redriveTime")) &&
         add(call, result, "output", output != NULL ? states_json_text(call, output) : NULL) &&
         add(call, result, "outputDetails", included(call, output));
-    states_tell(call, is_good ? result : NULL);
+    states_respond(call, ok ? result : NULL);
 }
 
 static void describe(struct states_call *call)
 {
-    states_find_execution(call, "executionArn", tell_execution);
+    states_find_execution(call, "executionArn", respond_execution);
 }
 
 /* ---- start ---- */
 
-static void tell_started(struct states_call *call, yyjson_val *execution)
+static void respond_started(struct states_call *call, yyjson_val *execution)
 {
-    states_tell(call, TT_JSON_BUILD(call->doc, "{executionArn: %, startDate: %}", TT_IN(call->arn),
+    states_respond(call, TT_JSON_BUILD(call->doc, "{executionArn: %, startDate: %}", TT_IN(call->arn),
                                     TT_IN(start_date(call, execution))));
 }
 
 static bool has_same_input(const struct states_call *call)
 {
-    yyjson_mut_doc *own = NULL;
+    yyjson_mut_doc *parsed = NULL;
     struct tt_str input = states_text(call, "input");
-    yyjson_val *there = tt_json_get(call->object, "spec.input");
+    yyjson_val *existing = tt_json_get(call->object, "spec.input");
     int r = tt_json_parse(call->arena, input.len > 0 ? input : TT_STR("{}"),
-                          TT_JSON_DUPLICATES_REFUSE, NULL, &own, NULL);
-    return r == TT_OK && there != NULL &&
-           tt_json_equal(yyjson_mut_doc_get_root(own), yyjson_val_mut_copy(call->doc, there));
+                          TT_JSON_DUPLICATES_REJECT, NULL, &parsed, NULL);
+    return r == TT_OK && existing != NULL &&
+           tt_json_equal(yyjson_mut_doc_get_root(parsed), yyjson_val_mut_copy(call->doc, existing));
 }
 
 /* Reports whether the existing execution was started with the same version or alias. The version
  * that an alias selected does not matter. */
-static bool has_same_choice(const struct states_call *call)
+static bool has_same_target(const struct states_call *call)
 {
     int64_t version = tt_json_get_i64(call->object, "spec.version", 0);
     return tt_str_eq(tt_json_get_str(call->object, "spec.alias"), call->alias) &&
@@ -178,29 +178,29 @@ static bool has_same_choice(const struct states_call *call)
 
 /* Handles a duplicate name. StartExecution is idempotent for a running execution with the same
  * input. */
-static void already_there(struct states_call *call)
+static void respond_existing(struct states_call *call)
 {
-    if (has_same_choice(call) && has_same_input(call) &&
+    if (has_same_target(call) && has_same_input(call) &&
         strcmp(tt_workflow_status(call->object), "RUNNING") == 0) {
-        tell_started(call, call->object);
+        respond_started(call, call->object);
     } else {
         states_fail(call, "ExecutionAlreadyExists", "Execution Already Exists: '%.*s'",
                     TT_STR_ARG(call->arn));
     }
 }
 
-static void ask_to_create(struct states_call *call);
+static void send_create(struct states_call *call);
 
-static void taken_heard(struct states_call *call)
+static void on_existing(struct states_call *call)
 {
-    if (is_it(call)) {
+    if (is_match(call)) {
         call->object = call->out;
-        already_there(call);
-    } else if (call->http_status == 200 && !call->is_second) {
-        call->is_second = true; /* the name is taken by another state machine */
-        ask_to_create(call);
+        respond_existing(call);
+    } else if (call->http_status == 200 && !call->is_retry) {
+        call->is_retry = true; /* the name is taken by another state machine */
+        send_create(call);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -213,31 +213,31 @@ static void start_another(struct states_call *call)
     char *title = tt_arena_printf(call->arena, "%.*s:%s", TT_STR_ARG(call->title), uuid);
     call->title = tt_str_c(title != NULL ? title : "");
     call->arn = tt_execution_arn(call->arena, machine, call->title);
-    ask_to_create(call);
+    send_create(call);
 }
 
-static void create_heard(struct states_call *call)
+static void on_create(struct states_call *call)
 {
     bool is_express = tt_str_eq_c(tt_json_get_str(call->object, "spec.type"), "Express");
     if (call->http_status == 409 && is_express && tt_str_find(call->title, ':') < 0) {
         start_another(call);
     } else if (call->http_status == 409) {
-        const struct states_question question = {
-            .plural = "executions", .name = call->name, .next = taken_heard};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "executions", .name = call->name, .next = on_existing};
+        states_send(call, &request);
     } else if (call->http_status != 201) {
-        states_refuse(call);
+        states_forward_error(call);
     } else if (call->is_sync && strcmp(tt_workflow_status(call->out), "RUNNING") != 0) {
         call->object = call->out;
-        tell_execution(call);
+        respond_execution(call);
     } else if (call->is_sync) {
-        states_await_end(call, tell_execution);
+        states_await_end(call, respond_execution);
     } else {
-        tell_started(call, call->out);
+        respond_started(call, call->out);
     }
 }
 
-static void ask_to_create(struct states_call *call)
+static void send_create(struct states_call *call)
 {
     yyjson_val *given = yyjson_obj_get(call->in, "input");
     struct tt_str input = given != NULL ? states_text(call, "input") : TT_STR("{}");
@@ -255,22 +255,22 @@ static void ask_to_create(struct states_call *call)
         return;
     }
     call->name =
-        states_object_name(call, call->title, call->is_second ? call->machine : TT_STR(""));
+        states_object_name(call, call->title, call->is_retry ? call->machine : TT_STR(""));
     bool is_titled = !tt_str_eq(call->name, call->title);
     yyjson_mut_val *spec =
         TT_JSON_BUILD(call->doc, "{stateMachine: %, version: %?, alias: %?, title: %?, input: %}",
                       TT_IN(call->machine), TT_IN(call->version), TT_IN(call->alias),
                       TT_IN(is_titled ? call->title : TT_STR("")), TT_IN(yyjson_doc_get_root(doc)));
-    const struct states_question question = {.method = TT_HTTP_POST,
+    const struct states_subrequest request = {.method = TT_HTTP_POST,
                                              .plural = "executions",
                                              .body = TT_JSON_BUILD(call->doc,
                                                                    "{metadata: {name: %}, spec: %}",
                                                                    TT_IN(call->name), TT_IN(spec)),
-                                             .next = create_heard};
-    states_ask(call, &question);
+                                             .next = on_create};
+    states_send(call, &request);
 }
 
-static void name_it(struct states_call *call, struct tt_str machine_title)
+static void assign_name(struct states_call *call, struct tt_str machine_title)
 {
     struct tt_str name = states_text(call, "name");
     if (name.len == 0) {
@@ -284,109 +284,109 @@ static void name_it(struct states_call *call, struct tt_str machine_title)
     call->arn = tt_execution_arn(call->arena, machine_title, name);
 }
 
-static void chosen_heard(struct states_call *call)
+static void on_target(struct states_call *call)
 {
-    bool is_there = call->http_status == 200 && states_is_of_machine(call, call->out);
+    bool exists = call->http_status == 200 && states_is_owned(call, call->out);
     if (call->http_status != 200 && call->http_status != 404) {
-        states_refuse(call);
-    } else if (!is_there && !call->is_second) {
-        call->is_second = true;
-        states_ask_chosen(call, NULL, chosen_heard);
-    } else if (!is_there) {
-        states_missing(call, MACHINE_MISSING);
+        states_forward_error(call);
+    } else if (!exists && !call->is_retry) {
+        call->is_retry = true;
+        states_get_target(call, NULL, on_target);
+    } else if (!exists) {
+        states_fail_missing(call, MACHINE_MISSING);
     } else {
-        call->is_second = false;
+        call->is_retry = false;
         call->found(call);
     }
 }
 
 /* Handles the state machine lookup. The local read may be stale, so a 404 is confirmed with a
  * linearizable read. */
-static void machine_heard(struct states_call *call)
+static void on_machine(struct states_call *call)
 {
     bool is_express = tt_str_eq_c(tt_json_get_str(call->out, "spec.type"), "Express");
-    if (call->http_status == 404 && !call->is_second) {
-        call->is_second = true;
-        const struct states_question question = {
-            .plural = "statemachines", .name = call->machine, .next = machine_heard};
-        states_ask(call, &question);
+    if (call->http_status == 404 && !call->is_retry) {
+        call->is_retry = true;
+        const struct states_subrequest request = {
+            .plural = "statemachines", .name = call->machine, .next = on_machine};
+        states_send(call, &request);
     } else if (call->http_status == 404) {
-        states_missing(call, MACHINE_MISSING);
+        states_fail_missing(call, MACHINE_MISSING);
     } else if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
     } else if (call->is_sync && !is_express) {
         states_fail(call, "StateMachineTypeNotSupported",
                     "This operation is not supported by this type of state machine");
     } else {
         call->object = call->out;
-        call->is_second = false;
+        call->is_retry = false;
         if (call->version > 0 || call->alias.len > 0) {
-            states_ask_chosen(call, STATES_NEAR, chosen_heard);
+            states_get_target(call, STATES_LOCAL_READ, on_target);
         } else {
             call->found(call);
         }
     }
 }
 
-static void ask_machine(struct states_call *call, void (*found)(struct states_call *call))
+static void get_machine(struct states_call *call, void (*found)(struct states_call *call))
 {
-    if (!states_choice(call, "stateMachineArn", MACHINE_MISSING)) {
+    if (!states_parse_target(call, "stateMachineArn", MACHINE_MISSING)) {
         return;
     }
     call->found = found;
-    const struct states_question question = {.plural = "statemachines",
+    const struct states_subrequest request = {.plural = "statemachines",
                                              .name = call->machine,
-                                             .part = STATES_NEAR,
-                                             .next = machine_heard};
-    states_ask(call, &question);
+                                             .suffix = STATES_LOCAL_READ,
+                                             .next = on_machine};
+    states_send(call, &request);
 }
 
 static void start_named(struct states_call *call)
 {
-    name_it(call, call->title);
+    assign_name(call, call->title);
     if (states_check_name(call, call->title)) {
-        ask_to_create(call);
+        send_create(call);
     }
 }
 
 static void start(struct states_call *call)
 {
-    ask_machine(call, start_named);
+    get_machine(call, start_named);
 }
 
 /* ---- synchronous start ---- */
 
-static void ended_heard(struct states_call *call);
+static void on_poll(struct states_call *call);
 
-static void look_again(struct states_call *call)
+static void poll_execution(struct states_call *call)
 {
-    const struct states_question question = {
-        .plural = "executions", .name = call->name, .part = STATES_NEAR, .next = ended_heard};
-    states_ask(call, &question);
+    const struct states_subrequest request = {
+        .plural = "executions", .name = call->name, .suffix = STATES_LOCAL_READ, .next = on_poll};
+    states_send(call, &request);
 }
 
 /* Rereads the execution if it changed or the deadline passed, and otherwise keeps waiting. Most new
  * versions do not affect it. */
-static int look(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int on_store_change(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    struct states_call *call = rq->told;
+    struct states_call *call = rq->dialect_op;
     const struct tt_item *item = tt_version_get(version, rq->key);
     uint64_t now_ms = api_now_ms(rq->worker);
     (void)err;
     if (item != NULL && item->mod_revision <= call->revision && now_ms < call->deadline_ms) {
-        api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, look);
+        api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, on_store_change);
     } else {
-        look_again(call);
+        poll_execution(call);
     }
     return TT_OK;
 }
 
-static void ended_heard(struct states_call *call)
+static void on_poll(struct states_call *call)
 {
     struct api_request *rq = call->rq;
     uint64_t now_ms = api_now_ms(rq->worker);
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
     } else if (strcmp(tt_workflow_status(call->out), "RUNNING") != 0) {
         call->object = call->out;
         call->found(call);
@@ -396,7 +396,7 @@ static void ended_heard(struct states_call *call)
     } else {
         struct tt_str revision = tt_json_get_str(call->out, "metadata.resourceVersion");
         (void)tt_str_to_u64(revision, &call->revision); /* set by the server, so always valid */
-        api_wait(rq, call->revision, call->deadline_ms - now_ms, look);
+        api_wait(rq, call->revision, call->deadline_ms - now_ms, on_store_change);
     }
 }
 
@@ -404,7 +404,7 @@ void states_await_end(struct states_call *call, void (*found)(struct states_call
 {
     call->found = found;
     call->deadline_ms = api_now_ms(call->rq->worker) + SYNC_MS_MAX;
-    look_again(call);
+    poll_execution(call);
 }
 
 static void start_sync(struct states_call *call)
@@ -415,27 +415,27 @@ static void start_sync(struct states_call *call)
 
 /* ---- stop ---- */
 
-static void stop_heard(struct states_call *call)
+static void on_stop(struct states_call *call)
 {
     uint64_t now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock);
     if (call->http_status == 200) {
-        states_tell(call,
+        states_respond(call,
                     TT_JSON_BUILD(call->doc, "{stopDate: %}", TT_IN(states_time_ms(call, now_ms))));
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
 static void stop_found(struct states_call *call)
 {
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = TT_HTTP_PATCH,
         .plural = "executions",
         .name = call->name,
         .body = TT_JSON_BUILD(call->doc, "{spec: {stop: true, stopError: %?, stopCause: %?}}",
                               TT_IN(states_text(call, "error")), TT_IN(states_text(call, "cause"))),
-        .next = stop_heard};
-    states_ask(call, &question);
+        .next = on_stop};
+    states_send(call, &request);
 }
 
 static void stop(struct states_call *call)
@@ -445,28 +445,28 @@ static void stop(struct states_call *call)
 
 /* ---- redrive ---- */
 
-static void redrive_heard(struct states_call *call)
+static void on_redrive(struct states_call *call)
 {
     uint64_t now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock);
     if (call->http_status == 200) {
-        states_tell(call, TT_JSON_BUILD(call->doc, "{redriveDate: %}",
+        states_respond(call, TT_JSON_BUILD(call->doc, "{redriveDate: %}",
                                         TT_IN(states_time_ms(call, now_ms))));
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
 static void redrive_found(struct states_call *call)
 {
     int64_t count = tt_json_get_i64(call->object, "status.redriveCount", 0);
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = TT_HTTP_PATCH,
         .plural = "executions",
         .name = call->name,
         .body = TT_JSON_BUILD(call->doc, "{spec: {redrive: %}}", TT_IN(count + 1)),
-        .next = redrive_heard};
+        .next = on_redrive};
     if (is_redrivable(call->object)) {
-        states_ask(call, &question);
+        states_send(call, &request);
     } else {
         states_fail(call, "ExecutionNotRedrivable", "Execution is %s and cannot be redriven",
                     tt_workflow_status(call->object));
@@ -480,10 +480,10 @@ static void redrive(struct states_call *call)
 
 /* ---- list ---- */
 
-static yyjson_mut_val *listed(const struct states_call *call, yyjson_val *execution)
+static yyjson_mut_val *list_item(const struct states_call *call, yyjson_val *execution)
 {
     struct tt_str title = tt_workflow_title(execution);
-    yyjson_mut_val *one = TT_JSON_BUILD(
+    yyjson_mut_val *item = TT_JSON_BUILD(
         call->doc,
         "{executionArn: %, stateMachineArn: %, name: %, status: %, startDate: %, redriveCount: %}",
         TT_IN(tt_execution_arn(call->arena, call->title, title)),
@@ -491,15 +491,15 @@ static yyjson_mut_val *listed(const struct states_call *call, yyjson_val *execut
         TT_IN(tt_workflow_execution_name(title)), TT_IN(tt_workflow_status(execution)),
         TT_IN(start_date(call, execution)),
         TT_IN(tt_json_get_i64(execution, "status.redriveCount", 0)));
-    bool is_good =
-        add_choice(call, one, call->title, execution) &&
-        add(call, one, "stopDate", states_time(call, execution, "status.completionTime")) &&
-        add(call, one, "redriveDate", states_time(call, execution, "status.redriveTime"));
-    return is_good ? one : NULL;
+    bool ok =
+        add_target_arns(call, item, call->title, execution) &&
+        add(call, item, "stopDate", states_time(call, execution, "status.completionTime")) &&
+        add(call, item, "redriveDate", states_time(call, execution, "status.redriveTime"));
+    return ok ? item : NULL;
 }
 
 /* Applies redriveFilter after paging, so a page may have fewer items than requested. */
-static bool is_wanted(const struct states_call *call, yyjson_val *execution)
+static bool matches_redrive_filter(const struct states_call *call, yyjson_val *execution)
 {
     struct tt_str filter = states_text(call, "redriveFilter");
     bool is_redriven = tt_json_get_i64(execution, "status.redriveCount", 0) > 0;
@@ -508,12 +508,12 @@ static bool is_wanted(const struct states_call *call, yyjson_val *execution)
 
 static bool add_listed(const struct states_call *call, yyjson_val *execution, yyjson_mut_val *list)
 {
-    return !is_wanted(call, execution) || yyjson_mut_arr_append(list, listed(call, execution));
+    return !matches_redrive_filter(call, execution) || yyjson_mut_arr_append(list, list_item(call, execution));
 }
 
-static void list_heard(struct states_call *call)
+static void on_list(struct states_call *call)
 {
-    states_tell_list(call, "executions", add_listed);
+    states_respond_list(call, "executions", add_listed);
 }
 
 /* Returns the phase for a status filter, or NULL. PENDING_REDRIVE applies only to the child
@@ -539,15 +539,15 @@ static bool check_filters(struct states_call *call)
     struct tt_str status = states_text(call, "statusFilter"),
                   redrive = states_text(call, "redriveFilter");
     bool has_status = status.len == 0 || phase_of(status) != NULL;
-    bool is_good = has_status && (redrive.len == 0 || tt_str_eq_c(redrive, "REDRIVEN") ||
+    bool ok = has_status && (redrive.len == 0 || tt_str_eq_c(redrive, "REDRIVEN") ||
                                   tt_str_eq_c(redrive, "NOT_REDRIVEN"));
-    if (!is_good) {
+    if (!ok) {
         states_fail(call, "ValidationException",
                     "Value '%.*s' at '%s' is not valid for executions of a state machine",
                     TT_STR_ARG(has_status ? redrive : status),
                     has_status ? "redriveFilter" : "statusFilter");
     }
-    return is_good;
+    return ok;
 }
 
 static void list_found(struct states_call *call)
@@ -569,14 +569,14 @@ static void list_found(struct states_call *call)
     if (phase != NULL) {
         tt_buf_printf(&query, "%%2Cstatus.phase%%3D%s", phase);
     }
-    const struct states_question question = {
-        .plural = "executions", .part = query.ptr, .next = list_heard};
-    states_ask(call, &question);
+    const struct states_subrequest request = {
+        .plural = "executions", .suffix = query.ptr, .next = on_list};
+    states_send(call, &request);
 }
 
 static void list(struct states_call *call)
 {
-    ask_machine(call, list_found);
+    get_machine(call, list_found);
 }
 
 const struct states_operation states_execution_operations[] = {
@@ -586,6 +586,6 @@ const struct states_operation states_execution_operations[] = {
     {"StopExecution", stop},
     {"RedriveExecution", redrive},
     {"ListExecutions", list},
-    {"GetExecutionHistory", states_tell_history},
+    {"GetExecutionHistory", states_get_history},
     {NULL, NULL},
 };

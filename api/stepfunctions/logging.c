@@ -3,13 +3,13 @@
  * exist. */
 #include "api/stepfunctions/call.h"
 
-#define WRONG "InvalidLoggingConfiguration"
+#define INVALID_LOGGING "InvalidLoggingConfiguration"
 
 static const char *const levels[][2] = {
     {"OFF", "Off"}, {"ALL", "All"}, {"ERROR", "Error"}, {"FATAL", "Fatal"}};
 enum { LEVELS = sizeof levels / sizeof levels[0], ARN_SIZE_MAX = 256 };
 
-static yyjson_val *given(const struct states_call *call)
+static yyjson_val *requested(const struct states_call *call)
 {
     return yyjson_obj_get(call->in, "loggingConfiguration");
 }
@@ -26,8 +26,8 @@ static size_t find_level(struct tt_str level, size_t column)
 
 bool states_check_logging(struct states_call *call)
 {
-    struct tt_str level = tt_json_get_str(given(call), "level");
-    yyjson_val *destinations = yyjson_obj_get(given(call), "destinations"), *destination;
+    struct tt_str level = tt_json_get_str(requested(call), "level");
+    yyjson_val *destinations = yyjson_obj_get(requested(call), "destinations"), *destination;
     size_t i, count = yyjson_arr_size(destinations), at = find_level(level, 0);
     if (at == LEVELS) {
         states_fail(call, "ValidationException",
@@ -38,7 +38,7 @@ bool states_check_logging(struct states_call *call)
         return false;
     }
     if (count > 1 || (count == 0 && at > 0)) {
-        states_fail(call, WRONG,
+        states_fail(call, INVALID_LOGGING,
                     "Invalid Logging Configuration: Must specify exactly one Log Destination.");
         return false;
     }
@@ -46,7 +46,7 @@ bool states_check_logging(struct states_call *call)
     {
         struct tt_str arn = tt_json_get_str(destination, "cloudWatchLogsLogGroup.logGroupArn");
         if (arn.len == 0 || arn.len > ARN_SIZE_MAX) {
-            states_fail(call, WRONG,
+            states_fail(call, INVALID_LOGGING,
                         "Invalid Logging Configuration: the log group ARN must be 1 to %d characters long",
                         ARN_SIZE_MAX);
             return false;
@@ -56,25 +56,25 @@ bool states_check_logging(struct states_call *call)
 }
 
 /* Converts the request's loggingConfiguration to spec.logging. Returns NULL if out of memory. */
-static yyjson_mut_val *read_given(const struct states_call *call)
+static yyjson_mut_val *logging_spec(const struct states_call *call)
 {
-    yyjson_val *logging = given(call), *destination;
+    yyjson_val *logging = requested(call), *destination;
     yyjson_val *destinations = yyjson_obj_get(logging, "destinations");
     yyjson_mut_val *list = yyjson_mut_arr(call->doc);
     size_t i, count;
-    yyjson_mut_val *made =
+    yyjson_mut_val *result =
         TT_JSON_BUILD(call->doc, "{level: %, includeExecutionData: %}",
                       TT_IN(levels[find_level(tt_json_get_str(logging, "level"), 0)][1]),
                       TT_IN((bool)yyjson_is_true(yyjson_obj_get(logging, "includeExecutionData"))));
-    bool is_good = made != NULL && list != NULL;
+    bool ok = result != NULL && list != NULL;
     yyjson_arr_foreach(destinations, i, count, destination)
     {
         struct tt_str arn = tt_json_get_str(destination, "cloudWatchLogsLogGroup.logGroupArn");
-        is_good = is_good && yyjson_mut_arr_add_strncpy(call->doc, list, arn.ptr, arn.len);
+        ok = ok && yyjson_mut_arr_add_strncpy(call->doc, list, arn.ptr, arn.len);
     }
-    return is_good && (destinations == NULL ||
-                       tt_json_put(call->doc, made, TT_STR("destinations"), list))
-               ? made
+    return ok && (destinations == NULL ||
+                       tt_json_put(call->doc, result, TT_STR("destinations"), list))
+               ? result
                : NULL;
 }
 
@@ -87,17 +87,17 @@ bool states_replace_logging(const struct states_call *call, yyjson_mut_val *spec
 
 yyjson_mut_val *states_put_logging(const struct states_call *call, yyjson_mut_val *spec)
 {
-    return given(call) == NULL || tt_json_put(call->doc, spec, TT_STR("logging"), read_given(call))
+    return requested(call) == NULL || tt_json_put(call->doc, spec, TT_STR("logging"), logging_spec(call))
                ? spec
                : NULL;
 }
 
 bool states_has_logging(const struct states_call *call, yyjson_val *machine)
 {
-    yyjson_val *there = tt_json_get(machine, "spec.logging");
-    return given(call) == NULL || there == NULL
-               ? given(call) == NULL && there == NULL
-               : tt_json_equal(read_given(call), yyjson_val_mut_copy(call->doc, there));
+    yyjson_val *existing = tt_json_get(machine, "spec.logging");
+    return requested(call) == NULL || existing == NULL
+               ? requested(call) == NULL && existing == NULL
+               : tt_json_equal(logging_spec(call), yyjson_val_mut_copy(call->doc, existing));
 }
 
 yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machine)
@@ -107,20 +107,20 @@ yyjson_mut_val *states_logging(const struct states_call *call, yyjson_val *machi
     yyjson_mut_val *list = yyjson_mut_arr(call->doc);
     size_t i, count;
     size_t level = find_level(tt_json_get_str(logging, "level"), 1);
-    yyjson_mut_val *told =
+    yyjson_mut_val *result =
         TT_JSON_BUILD(call->doc, "{level: %, includeExecutionData: %}",
                       TT_IN(levels[level < LEVELS ? level : 0][0]),
                       TT_IN((bool)yyjson_is_true(yyjson_obj_get(logging, "includeExecutionData"))));
-    bool is_good = told != NULL && list != NULL;
+    bool ok = result != NULL && list != NULL;
     yyjson_arr_foreach(destinations, i, count, arn)
     {
-        is_good = is_good &&
+        ok = ok &&
                   yyjson_mut_arr_append(
                       list, TT_JSON_BUILD(call->doc, "{cloudWatchLogsLogGroup: {logGroupArn: %}}",
                                           TT_IN(tt_json_str_of(arn))));
     }
-    return is_good && (destinations == NULL ||
-                       tt_json_put(call->doc, told, TT_STR("destinations"), list))
-               ? told
+    return ok && (destinations == NULL ||
+                       tt_json_put(call->doc, result, TT_STR("destinations"), list))
+               ? result
                : NULL;
 }

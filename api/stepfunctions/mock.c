@@ -10,14 +10,14 @@
 #include <stdio.h>
 
 TT_PRINTF(3, 4)
-static bool refuse(struct states_answer *answer, struct tt_str field, const char *fmt, ...)
+static bool reject(struct states_mock *mock, struct tt_str field, const char *fmt, ...)
 {
     char why[60];
     va_list args;
     va_start(args, fmt);
     (void)vsnprintf(why, sizeof why, fmt, args); /* may be truncated */
     va_end(args);
-    (void)snprintf(answer->problem, sizeof answer->problem, "Field '%.*s' %s",
+    (void)snprintf(mock->error, sizeof mock->error, "Field '%.*s' %s",
                    TT_STR_ARG(tt_str_head(field, 100)), why);
     return false;
 }
@@ -31,7 +31,7 @@ static const char *shape_named(struct tt_str name)
     return shape->text;
 }
 
-const char *states_answer_shape(struct tt_str resource)
+const char *states_mock_shape(struct tt_str resource)
 {
     static const char *const prefixes[] = {"arn:aws:states:::", "aws-sdk:"};
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
@@ -43,7 +43,7 @@ const char *states_answer_shape(struct tt_str resource)
 
 /* Checks size, a number or a string's length in characters, against limits such as "1-64". Either
  * bound may be missing. */
-static bool check_limits(struct states_answer *answer, struct tt_str field, struct tt_str limits,
+static bool check_limits(struct states_mock *mock, struct tt_str field, struct tt_str limits,
                          double size, bool is_text)
 {
     struct tt_str least;
@@ -52,12 +52,12 @@ static bool check_limits(struct states_answer *answer, struct tt_str field, stru
         return true;
     }
     if (tt_str_to_i64(least, &limit) && size < (double)limit) {
-        return refuse(answer, field,
+        return reject(mock, field,
                       is_text ? "is smaller than the minimum length"
                               : "is less than the minimum value");
     }
     if (tt_str_to_i64(limits, &limit) && size > (double)limit) {
-        return refuse(answer, field, "exceeds the maximum %s", is_text ? "length" : "value");
+        return reject(mock, field, "exceeds the maximum %s", is_text ? "length" : "value");
     }
     return true;
 }
@@ -71,81 +71,81 @@ static size_t characters(struct tt_str text)
     return count;
 }
 
-static bool check_enum(struct states_answer *answer, struct tt_str field, struct tt_str words,
+static bool check_enum(struct states_mock *mock, struct tt_str field, struct tt_str words,
                        yyjson_mut_val *value)
 {
     struct tt_str text = tt_json_mut_str_of(value), word;
     if (!yyjson_mut_is_str(value)) {
-        return refuse(answer, field, "must be a string");
+        return reject(mock, field, "must be a string");
     }
     while (tt_str_cut(&words, '|', &word)) {
         if (word.len > 0 && tt_str_eq(word, text)) {
             return true;
         }
     }
-    return refuse(answer, field, "is not an expected value");
+    return reject(mock, field, "is not an expected value");
 }
 
-static bool check_value(struct states_answer *answer, struct tt_str field, struct tt_str shape,
+static bool check_value(struct states_mock *mock, struct tt_str field, struct tt_str shape,
                         yyjson_mut_val *value);
 
-static bool check_fields(struct states_answer *answer, struct tt_str field, struct tt_str fields,
+static bool check_fields(struct states_mock *mock, struct tt_str field, struct tt_str fields,
                          yyjson_mut_val *value)
 {
     struct tt_str shape, name;
     if (!yyjson_mut_is_obj(value)) {
-        return refuse(answer, field, "must be an object");
+        return reject(mock, field, "must be an object");
     }
     while (tt_str_cut(&fields, ' ', &shape) && tt_str_cut(&shape, ':', &name)) {
-        bool is_needed = tt_str_starts(name, TT_STR("!"));
-        name = tt_str_skip(name, is_needed ? 1 : 0);
+        bool is_required = tt_str_starts(name, TT_STR("!"));
+        name = tt_str_skip(name, is_required ? 1 : 0);
         yyjson_mut_val *member = tt_json_member(value, name);
-        if (member == NULL && is_needed && answer->is_complete) {
-            return refuse(answer, name, "is required");
+        if (member == NULL && is_required && mock->is_strict) {
+            return reject(mock, name, "is required");
         }
-        if (member != NULL && !check_value(answer, name, shape, member)) {
+        if (member != NULL && !check_value(mock, name, shape, member)) {
             return false;
         }
     }
     return true;
 }
 
-static bool check_named(struct states_answer *answer, struct tt_str field, struct tt_str name,
+static bool check_named(struct states_mock *mock, struct tt_str field, struct tt_str name,
                         yyjson_mut_val *value)
 {
     struct tt_str text = tt_str_c(shape_named(name));
-    return tt_str_starts(text, TT_STR("|")) ? check_enum(answer, field, text, value)
-                                            : check_fields(answer, field, text, value);
+    return tt_str_starts(text, TT_STR("|")) ? check_enum(mock, field, text, value)
+                                            : check_fields(mock, field, text, value);
 }
 
-static bool check_items(struct states_answer *answer, struct tt_str field, struct tt_str shape,
+static bool check_items(struct states_mock *mock, struct tt_str field, struct tt_str shape,
                         yyjson_mut_val *value)
 {
     size_t i, count;
     yyjson_mut_val *item;
     if (!yyjson_mut_is_arr(value)) {
-        return refuse(answer, field, "must be an array");
+        return reject(mock, field, "must be an array");
     }
     yyjson_mut_arr_foreach(value, i, count, item)
     {
-        if (!check_value(answer, field, shape, item)) {
+        if (!check_value(mock, field, shape, item)) {
             return false;
         }
     }
     return true;
 }
 
-static bool check_members(struct states_answer *answer, struct tt_str field, struct tt_str shape,
+static bool check_members(struct states_mock *mock, struct tt_str field, struct tt_str shape,
                           yyjson_mut_val *value)
 {
     size_t i, count;
     yyjson_mut_val *key, *member;
     if (!yyjson_mut_is_obj(value)) {
-        return refuse(answer, field, "must be an object");
+        return reject(mock, field, "must be an object");
     }
     yyjson_mut_obj_foreach(value, i, count, key, member)
     {
-        if (!check_value(answer, tt_json_mut_str_of(key), shape, member)) {
+        if (!check_value(mock, tt_json_mut_str_of(key), shape, member)) {
             return false;
         }
     }
@@ -153,7 +153,7 @@ static bool check_members(struct states_answer *answer, struct tt_str field, str
 }
 
 /* Validates one value. Recursion is bounded by the depth limit of the parser. */
-static bool check_value(struct states_answer *answer, struct tt_str field, struct tt_str shape,
+static bool check_value(struct states_mock *mock, struct tt_str field, struct tt_str shape,
                         yyjson_mut_val *value)
 {
     struct tt_str rest = tt_str_skip(shape, 1);
@@ -162,26 +162,26 @@ static bool check_value(struct states_answer *answer, struct tt_str field, struc
     switch (shape.ptr[0]) {
     case 's':
         return yyjson_mut_is_str(value)
-                   ? check_limits(answer, field, rest,
+                   ? check_limits(mock, field, rest,
                                   (double)characters(tt_json_mut_str_of(value)), true)
-                   : refuse(answer, field, "must be a string");
+                   : reject(mock, field, "must be a string");
     case 'n':
-        return tt_json_to_double(value, &number) ? check_limits(answer, field, rest, number, false)
-                                                 : refuse(answer, field, "must be a number");
+        return tt_json_to_double(value, &number) ? check_limits(mock, field, rest, number, false)
+                                                 : reject(mock, field, "must be a number");
     case 'b':
-        return yyjson_mut_is_bool(value) || refuse(answer, field, "must be a boolean");
+        return yyjson_mut_is_bool(value) || reject(mock, field, "must be a boolean");
     case '[':
-        return check_items(answer, field, rest, value);
+        return check_items(mock, field, rest, value);
     case '{':
-        return check_members(answer, field, rest, value);
+        return check_members(mock, field, rest, value);
     case '@':
-        return check_named(answer, field, rest, value);
+        return check_named(mock, field, rest, value);
     default:
         return true; /* any value */
     }
 }
 
-bool states_answer_check(struct states_answer *answer, const char *shape, yyjson_mut_val *value)
+bool states_mock_validate(struct states_mock *mock, const char *shape, yyjson_mut_val *value)
 {
-    return check_value(answer, TT_STR("result"), tt_str_c(shape), value);
+    return check_value(mock, TT_STR("result"), tt_str_c(shape), value);
 }

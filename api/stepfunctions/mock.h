@@ -15,13 +15,13 @@ struct states_shape {
 extern const struct states_shape states_shapes[]; /* ends with a NULL name */
 
 /* Returns the response shape for a Task's Resource, or NULL if the operation is unknown. */
-const char *states_answer_shape(struct tt_str resource);
+const char *states_mock_shape(struct tt_str resource);
 
-struct states_answer {
-    bool is_complete;  /* enforce required fields */
-    char problem[200]; /* the validation error */
+struct states_mock {
+    bool is_strict;  /* enforce required fields */
+    char error[200]; /* the validation error */
 };
 /* Validates value against shape. Returns false and sets mock->error if it does not match. */
-bool states_answer_check(struct states_answer *answer, const char *shape, yyjson_mut_val *value);
+bool states_mock_validate(struct states_mock *mock, const char *shape, yyjson_mut_val *value);
 
 #endif

@@ -3,7 +3,7 @@
 
 enum { TITLE_SIZE_MAX = 80 };
 
-bool states_title(struct states_call *call, const char *member, const char *kind,
+bool states_parse_arn(struct states_call *call, const char *member, const char *kind,
                   const char *missing)
 {
     struct tt_str arn = states_text(call, member), rest = arn, part;
@@ -19,41 +19,41 @@ bool states_title(struct states_call *call, const char *member, const char *kind
             return true;
         }
     }
-    states_missing(call, missing);
+    states_fail_missing(call, missing);
     return false;
 }
 
-void states_ask_chosen(struct states_call *call, const char *part,
+void states_get_target(struct states_call *call, const char *suffix,
                        void (*next)(struct states_call *call))
 {
     bool is_alias = call->alias.len > 0;
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .plural = is_alias ? "statemachinealiases" : "statemachineversions",
         .name = is_alias ? tt_workflow_alias_name(call->arena, call->machine, call->alias)
                          : tt_workflow_version_name(call->arena, call->machine, call->version),
-        .part = part,
+        .suffix = suffix,
         .next = next};
-    states_ask(call, &question);
+    states_send(call, &request);
 }
 
-bool states_choice(struct states_call *call, const char *member, const char *missing)
+bool states_parse_target(struct states_call *call, const char *member, const char *missing)
 {
-    if (!states_title(call, member, "stateMachine", missing)) {
+    if (!states_parse_arn(call, member, "stateMachine", missing)) {
         return false;
     }
-    const struct tt_workflow_choice choice = tt_workflow_choice(call->title);
-    if (choice.alias.len > 0 && !tt_workflow_is_alias(choice.alias)) {
-        states_missing(call, missing);
+    const struct tt_workflow_target target = tt_workflow_target(call->title);
+    if (target.alias.len > 0 && !tt_workflow_is_alias(target.alias)) {
+        states_fail_missing(call, missing);
         return false;
     }
-    call->title = choice.title;
-    call->version = choice.version;
-    call->alias = choice.alias;
-    call->machine = states_object_name(call, choice.title, TT_STR(""));
+    call->title = target.title;
+    call->version = target.version;
+    call->alias = target.alias;
+    call->machine = states_object_name(call, target.title, TT_STR(""));
     return true;
 }
 
-void states_missing(struct states_call *call, const char *type)
+void states_fail_missing(struct states_call *call, const char *type)
 {
     char words[100];
     size_t used = 0;
@@ -69,20 +69,20 @@ void states_missing(struct states_call *call, const char *type)
 
 bool states_check_name(struct states_call *call, struct tt_str title)
 {
-    static const char refused[] = " <>{}[]?*\"#%\\^|~`$&,;:/";
-    bool is_good = title.len > 0 && title.len <= TITLE_SIZE_MAX && tt_utf8_valid(title);
-    for (size_t i = 0; is_good && i < title.len; i++) {
+    static const char forbidden[] = " <>{}[]?*\"#%\\^|~`$&,;:/";
+    bool is_valid = title.len > 0 && title.len <= TITLE_SIZE_MAX && tt_utf8_valid(title);
+    for (size_t i = 0; is_valid && i < title.len; i++) {
         unsigned char c = (unsigned char)title.ptr[i];
         /* C1 control characters are two bytes: 0xc2, then 0x80 to 0x9f. */
         bool is_control =
             c < 0x20 || c == 0x7f ||
             (c == 0xc2 && i + 1 < title.len && (unsigned char)title.ptr[i + 1] < 0xa0);
-        is_good = !is_control && strchr(refused, c) == NULL;
+        is_valid = !is_control && strchr(forbidden, c) == NULL;
     }
-    if (!is_good) {
+    if (!is_valid) {
         states_fail(call, "InvalidName", "Invalid Name: '%.*s'", TT_STR_ARG(title));
     }
-    return is_good;
+    return is_valid;
 }
 
 struct tt_str states_object_name(const struct states_call *call, struct tt_str title,

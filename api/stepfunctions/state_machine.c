@@ -6,20 +6,20 @@
 
 #define MISSING "StateMachineDoesNotExist"
 
-static bool is_to_publish(const struct states_call *call)
+static bool should_publish(const struct states_call *call)
 {
     return yyjson_is_true(yyjson_obj_get(call->in, "publish"));
 }
 
 /* Validates the request's optional settings. Returns false after responding with an error. */
-static bool check_wishes(struct states_call *call)
+static bool check_options(struct states_call *call)
 {
     struct tt_str key = tt_json_get_str(call->in, "encryptionConfiguration.type");
     if (yyjson_is_true(tt_json_get(call->in, "tracingConfiguration.enabled"))) {
         states_fail(call, "InvalidTracingConfiguration", "tracing is not supported");
     } else if (key.len > 0 && !tt_str_eq_c(key, "AWS_OWNED_KEY")) {
         states_fail(call, "InvalidEncryptionConfiguration", "customer managed keys are not supported");
-    } else if (states_text(call, "versionDescription").len > 0 && !is_to_publish(call)) {
+    } else if (states_text(call, "versionDescription").len > 0 && !should_publish(call)) {
         states_fail(call, "ValidationException",
                     "Version description can only be set when publish is true");
     } else {
@@ -60,41 +60,41 @@ const char *states_revision(const struct states_call *call, yyjson_val *machine)
     return text != NULL ? text : "";
 }
 
-static int64_t first_choice(yyjson_val *alias)
+static int64_t heaviest_version(yyjson_val *alias)
 {
     size_t i, count;
     yyjson_val *route;
-    int64_t most = -1, version = 0;
+    int64_t max_weight = -1, version = 0;
     yyjson_arr_foreach(tt_json_get(alias, "spec.routes"), i, count, route)
     {
         int64_t weight = tt_json_get_i64(route, "weight", 0);
-        if (weight > most) {
-            most = weight;
+        if (weight > max_weight) {
+            max_weight = weight;
             version = tt_json_get_i64(route, "version", 0);
         }
     }
     return version;
 }
 
-static void describe_heard(struct states_call *call)
+static void on_describe(struct states_call *call)
 {
     yyjson_val *machine = call->out;
     if (call->http_status == 404) {
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
         return;
     }
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
         return;
     }
     if (call->alias.len > 0) { /* describe the version with the highest weight */
-        call->version = first_choice(machine);
+        call->version = heaviest_version(machine);
         call->alias = TT_STR("");
-        states_ask_chosen(call, NULL, describe_heard);
+        states_get_target(call, NULL, on_describe);
         return;
     }
     yyjson_mut_val *logs = states_logging(call, machine);
-    states_tell(
+    states_respond(
         call,
         TT_JSON_BUILD(call->doc,
                       "{stateMachineArn: %, name: %, status: %, definition: %, roleArn: %, type: %,"
@@ -109,39 +109,39 @@ static void describe_heard(struct states_call *call)
                       TT_IN((bool)false), TT_IN(states_revision(call, machine))));
 }
 
-static void ask_machine(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
+static void request_machine(struct states_call *call, enum tt_http_method method, yyjson_mut_val *body,
                         void (*next)(struct states_call *call))
 {
-    if (states_title(call, "stateMachineArn", "stateMachine", MISSING)) {
-        const struct states_question question = {
+    if (states_parse_arn(call, "stateMachineArn", "stateMachine", MISSING)) {
+        const struct states_subrequest request = {
             .method = method,
             .plural = "statemachines",
             .name = states_object_name(call, call->title, TT_STR("")),
             .body = body,
             .next = next};
-        states_ask(call, &question);
+        states_send(call, &request);
     }
 }
 
 static void describe(struct states_call *call)
 {
-    if (!states_choice(call, "stateMachineArn", MISSING)) {
+    if (!states_parse_target(call, "stateMachineArn", MISSING)) {
         return;
     }
     if (call->version > 0 || call->alias.len > 0) {
-        states_ask_chosen(call, NULL, describe_heard);
+        states_get_target(call, NULL, on_describe);
     } else {
-        const struct states_question question = {
-            .plural = "statemachines", .name = call->machine, .next = describe_heard};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "statemachines", .name = call->machine, .next = on_describe};
+        states_send(call, &request);
     }
 }
 
 /* ---- create ---- */
 
-static void tell_made(struct states_call *call)
+static void respond_created(struct states_call *call)
 {
-    states_tell(call,
+    states_respond(call,
                 TT_JSON_BUILD(call->doc,
                               "{stateMachineArn: %, creationDate: %, stateMachineVersionArn: %?}",
                               TT_IN(call->arn),
@@ -151,45 +151,45 @@ static void tell_made(struct states_call *call)
 
 /* Publishes a version of the created state machine if requested, then responds. If this is
  * interrupted, retrying the request completes it. */
-static void made(struct states_call *call)
+static void finish_create(struct states_call *call)
 {
     call->object = call->out;
-    if (is_to_publish(call)) {
+    if (should_publish(call)) {
         call->machine = call->name;
         call->generation = tt_json_get_i64(call->out, "metadata.generation", 1);
-        states_publish(call, states_text(call, "versionDescription"), tell_made);
+        states_publish(call, states_text(call, "versionDescription"), respond_created);
     } else {
-        tell_made(call);
+        respond_created(call);
     }
 }
 
 /* Handles an existing state machine with the same name. Creation succeeds if it is identical. */
-static void create_compared(struct states_call *call)
+static void on_existing(struct states_call *call)
 {
     struct tt_str type = states_text(call, "type");
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
     } else if (tt_str_eq(tt_json_get_str(call->out, "spec.definition"),
                          states_text(call, "definition")) &&
                tt_str_eq_c(type.len > 0 ? type : TT_STR("STANDARD"), type_of(call->out)) &&
                states_has_logging(call, call->out)) {
-        made(call);
+        finish_create(call);
     } else {
         states_fail(call, "StateMachineAlreadyExists", "State Machine Already Exists: '%.*s'",
                     TT_STR_ARG(call->arn));
     }
 }
 
-static void create_heard(struct states_call *call)
+static void on_create(struct states_call *call)
 {
     if (call->http_status == 201) {
-        made(call);
+        finish_create(call);
     } else if (call->http_status == 409) {
-        const struct states_question question = {
-            .plural = "statemachines", .name = call->name, .next = create_compared};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "statemachines", .name = call->name, .next = on_existing};
+        states_send(call, &request);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -197,7 +197,7 @@ static void create(struct states_call *call)
 {
     struct tt_str definition = states_text(call, "definition"), type = states_text(call, "type");
     call->title = states_text(call, "name");
-    if (!states_check_name(call, call->title) || !check_wishes(call) ||
+    if (!states_check_name(call, call->title) || !check_options(call) ||
         !states_check_definition(call, definition, type)) {
         return;
     }
@@ -209,70 +209,70 @@ static void create(struct states_call *call)
         TT_IN(tt_str_eq_c(type, "EXPRESS") ? "Express" : "Standard"),
         TT_IN(states_text(call, "roleArn")), TT_IN(is_titled ? call->title : TT_STR("")),
         TT_IN(states_tags(call)));
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = TT_HTTP_POST,
         .plural = "statemachines",
         .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(call->name),
                               TT_IN(states_put_logging(call, spec))),
-        .next = create_heard};
-    states_ask(call, &question);
+        .next = on_create};
+    states_send(call, &request);
 }
 
 /* ---- update and delete ---- */
 
-static void tell_updated(struct states_call *call)
+static void respond_updated(struct states_call *call)
 {
     uint64_t now_ms = tt_clock_wall_ms(call->rq->worker->api->config.clock);
-    states_tell(call, TT_JSON_BUILD(call->doc,
+    states_respond(call, TT_JSON_BUILD(call->doc,
                                     "{updateDate: %, revisionId: %?, stateMachineVersionArn: %?}",
                                     TT_IN(states_time_ms(call, now_ms)),
                                     TT_IN(states_revision(call, call->object)),
                                     TT_IN(states_published_arn(call))));
 }
 
-static void update_heard(struct states_call *call)
+static void on_update(struct states_call *call)
 {
     if (call->http_status != 200) {
         if (call->http_status == 404) {
-            states_missing(call, MISSING);
+            states_fail_missing(call, MISSING);
         } else {
-            states_refuse(call);
+            states_forward_error(call);
         }
         return;
     }
     call->object = call->out;
-    if (is_to_publish(call)) {
+    if (should_publish(call)) {
         call->machine = states_object_name(call, call->title, TT_STR(""));
         call->generation = tt_json_get_i64(call->out, "metadata.generation", 1);
-        states_publish(call, states_text(call, "versionDescription"), tell_updated);
+        states_publish(call, states_text(call, "versionDescription"), respond_updated);
     } else {
-        tell_updated(call);
+        respond_updated(call);
     }
 }
 
-static void change(struct states_call *call)
+static void send_update(struct states_call *call)
 {
     yyjson_mut_val *spec =
         TT_JSON_BUILD(call->doc, "{definition: %?, roleArn: %?}",
                       TT_IN(states_text(call, "definition")), TT_IN(states_text(call, "roleArn")));
     spec = states_put_logging(call, spec);
     spec = states_replace_logging(call, spec) ? spec : NULL;
-    ask_machine(call, TT_HTTP_PATCH, TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(spec)),
-                update_heard);
+    request_machine(call, TT_HTTP_PATCH, TT_JSON_BUILD(call->doc, "{spec: %}", TT_IN(spec)),
+                on_update);
 }
 
-static void type_heard(struct states_call *call)
+static void on_type(struct states_call *call)
 {
     struct tt_str type = call->http_status == 200 ? tt_str_c(type_of(call->out)) : TT_STR("");
     if (states_check_definition(call, states_text(call, "definition"), type)) {
-        change(call); /* the patch reports a missing state machine */
+        send_update(call); /* the patch reports a missing state machine */
     }
 }
 
 static void update(struct states_call *call)
 {
     struct tt_str definition = states_text(call, "definition");
-    if (!check_wishes(call) ||
+    if (!check_options(call) ||
         (definition.len > 0 && !states_check_definition(call, definition, TT_STR("")))) {
         return;
     }
@@ -283,15 +283,15 @@ static void update(struct states_call *call)
                     "Either the definition, the role ARN, the LoggingConfiguration, or the "
                     "TracingConfiguration must be specified");
     } else if (tt_str_find_str(definition, TT_STR(STATES_ACTIVITY)) >= 0) {
-        ask_machine(call, TT_HTTP_GET, NULL, type_heard); /* Express state machines cannot use activities */
+        request_machine(call, TT_HTTP_GET, NULL, on_type); /* Express state machines cannot use activities */
     } else {
-        change(call);
+        send_update(call);
     }
 }
 
 static void delete (struct states_call *call)
 {
-    if (!states_choice(call, "stateMachineArn", MISSING)) {
+    if (!states_parse_target(call, "stateMachineArn", MISSING)) {
         return;
     }
     if (call->version > 0 || call->alias.len > 0) { /* would delete the whole state machine */
@@ -300,11 +300,11 @@ static void delete (struct states_call *call)
                     TT_STR_ARG(call->arn));
         return;
     }
-    const struct states_question question = {.method = TT_HTTP_DELETE,
+    const struct states_subrequest request = {.method = TT_HTTP_DELETE,
                                              .plural = "statemachines",
                                              .name = call->machine,
-                                             .next = states_tell_deleted};
-    states_ask(call, &question);
+                                             .next = states_respond_deleted};
+    states_send(call, &request);
 }
 
 /* ---- list ---- */
@@ -319,9 +319,9 @@ static bool add_listed(const struct states_call *call, yyjson_val *machine, yyjs
                             TT_IN(states_time(call, machine, "metadata.creationTimestamp"))));
 }
 
-static void list_heard(struct states_call *call)
+static void on_list(struct states_call *call)
 {
-    states_tell_list(call, "stateMachines", add_listed);
+    states_respond_list(call, "stateMachines", add_listed);
 }
 
 static void list(struct states_call *call)
@@ -329,28 +329,28 @@ static void list(struct states_call *call)
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, 4096);
     if (states_page(call, STATES_TOKEN_MAX, &query)) {
-        const struct states_question question = {
-            .plural = "statemachines", .part = query.ptr, .next = list_heard};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "statemachines", .suffix = query.ptr, .next = on_list};
+        states_send(call, &request);
     }
 }
 
 /* ---- DescribeStateMachineForExecution ---- */
 
-static void begun_heard(struct states_call *call)
+static void on_snapshot(struct states_call *call)
 {
     yyjson_val *machine = call->out;
     if (call->http_status == 404) {
-        states_missing(call, "ExecutionDoesNotExist");
+        states_fail_missing(call, "ExecutionDoesNotExist");
         return;
     }
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
         return;
     }
     struct tt_str title = tt_workflow_title(machine);
     yyjson_mut_val *logs = states_logging(call, machine);
-    states_tell(call,
+    states_respond(call,
                 TT_JSON_BUILD(
                     call->doc,
                     "{stateMachineArn: %, name: %, definition: %, roleArn: %, updateDate: %, "
@@ -364,9 +364,9 @@ static void begun_heard(struct states_call *call)
 
 static void execution_found(struct states_call *call)
 {
-    const struct states_question question = {
-        .plural = "executions", .name = call->name, .part = "/machine", .next = begun_heard};
-    states_ask(call, &question);
+    const struct states_subrequest request = {
+        .plural = "executions", .name = call->name, .suffix = "/machine", .next = on_snapshot};
+    states_send(call, &request);
 }
 
 static void describe_for_execution(struct states_call *call)

@@ -17,17 +17,17 @@ enum {
 
 static int search(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
-static void take_heard(struct states_call *call)
+static void on_claim(struct states_call *call)
 {
     if (call->http_status == 200) {
         yyjson_val *input = tt_json_get(call->out, "spec.input");
-        states_tell(call, TT_JSON_BUILD(call->doc, "{taskToken: %, input: %}",
+        states_respond(call, TT_JSON_BUILD(call->doc, "{taskToken: %, input: %}",
                                         TT_IN(tt_json_get_str(call->out, "spec.token")),
                                         TT_IN(states_json_text(call, input))));
     } else if (call->http_status == 409 || call->http_status == 404) {
         api_barrier(call->rq, search);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -36,27 +36,27 @@ static void put_status(struct states_call *call, yyjson_mut_val *status,
                        void (*next)(struct states_call *call))
 {
     yyjson_mut_val *task = yyjson_val_mut_copy(call->doc, call->out);
-    bool is_good = status != NULL && tt_json_put(call->doc, task, TT_STR("status"), status);
-    const struct states_question question = {.method = TT_HTTP_PUT,
+    bool ok = status != NULL && tt_json_put(call->doc, task, TT_STR("status"), status);
+    const struct states_subrequest request = {.method = TT_HTTP_PUT,
                                              .plural = "tasks",
                                              .name = call->name,
-                                             .part = "/status",
-                                             .body = is_good ? task : NULL,
+                                             .suffix = "/status",
+                                             .body = ok ? task : NULL,
                                              .next = next};
-    states_ask(call, &question);
+    states_send(call, &request);
 }
 
-static void free_heard(struct states_call *call)
+static void on_candidate(struct states_call *call)
 {
     if (call->http_status == 200 && tt_json_get_str(call->out, "status.phase").len == 0) {
         put_status(call,
                    TT_JSON_BUILD(call->doc, "{phase: %, worker: %?}", TT_IN("Running"),
                                  TT_IN(states_text(call, "workerName"))),
-                   take_heard);
+                   on_claim);
     } else if (call->http_status == 200 || call->http_status == 404) {
         api_barrier(call->rq, search);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -71,11 +71,11 @@ static struct states_work *work_of(struct tt_api_worker *worker)
 
 static int search(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    struct states_call *call = rq->told;
+    struct states_call *call = rq->dialect_op;
     struct states_work *work = work_of(rq->worker);
     uint64_t now_ms = api_now_ms(rq->worker);
     uint8_t random = 0;
-    if (!states_work_follow(work, version, rq->worker->scratch)) {
+    if (!states_work_sync(work, version, rq->worker->scratch)) {
         api_barrier(rq, search); /* yield to the loop between steps */
         return TT_OK;
     }
@@ -83,74 +83,74 @@ static int search(struct api_request *rq, struct tt_version *version, struct tt_
     struct tt_str name = states_work_find(work, call->ns, call->arn, random % CHOICES + 1);
     const char *copy = tt_arena_strndup(call->arena, name.ptr, name.len);
     call->name = tt_str(copy, copy != NULL ? name.len : 0);
-    const struct states_question question = {
-        .plural = "tasks", .name = call->name, .next = free_heard};
+    const struct states_subrequest request = {
+        .plural = "tasks", .name = call->name, .next = on_candidate};
     if (call->name.len > 0) {
         int r = api_signature_confirm(rq, version, err); /* the poll may have waited for a minute */
         if (r != TT_OK) {
             return r;
         }
-        states_ask(call, &question);
+        states_send(call, &request);
     } else if (now_ms < call->deadline_ms) {
         api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, search);
     } else {
-        states_tell(call,
+        states_respond(call,
                     TT_JSON_BUILD(call->doc, "{taskToken: %}", TT_IN(yyjson_mut_null(call->doc))));
     }
     return TT_OK;
 }
 
-static void activity_heard(struct states_call *call)
+static void on_activity(struct states_call *call)
 {
     if (call->http_status == 200) {
         call->deadline_ms = api_now_ms(call->rq->worker) + POLL_MS;
         api_barrier(call->rq, search);
     } else if (call->http_status == 404) {
-        states_missing(call, "ActivityDoesNotExist");
+        states_fail_missing(call, "ActivityDoesNotExist");
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
 static void get_task(struct states_call *call)
 {
-    states_ask_activity(call, TT_HTTP_GET, activity_heard);
+    states_send_activity(call, TT_HTTP_GET, on_activity);
 }
 
 /* ---- task token callbacks ---- */
 
-static void answer_heard(struct states_call *call);
+static void on_token_task(struct states_call *call);
 
-static void ask_for_task(struct states_call *call)
+static void get_token_task(struct states_call *call)
 {
-    const struct states_question question = {
-        .plural = "tasks", .name = call->name, .next = answer_heard};
-    states_ask(call, &question);
+    const struct states_subrequest request = {
+        .plural = "tasks", .name = call->name, .next = on_token_task};
+    states_send(call, &request);
 }
 
-static void put_heard(struct states_call *call)
+static void on_put_status(struct states_call *call)
 {
     if (call->http_status == 200) {
-        states_tell(call, yyjson_mut_obj(call->doc));
+        states_respond(call, yyjson_mut_obj(call->doc));
     } else if ((call->http_status == 409 && ++call->tries < TRIES_MAX) ||
                call->http_status == 404) {
-        ask_for_task(call); /* concurrent heartbeat or deletion */
+        get_token_task(call); /* concurrent heartbeat or deletion */
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
-static void answer_heard(struct states_call *call)
+static void on_token_task(struct states_call *call)
 {
     struct tt_str token = states_text(call, "taskToken");
-    struct tt_str wanted = tt_json_get_str(call->out, "spec.token");
+    struct tt_str expected = tt_json_get_str(call->out, "spec.token");
     struct tt_str phase = tt_json_get_str(call->out, "status.phase");
-    bool is_over = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
-    if (call->http_status == 404 || (call->http_status == 200 && is_over)) {
+    bool is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    if (call->http_status == 404 || (call->http_status == 200 && is_finished)) {
         states_fail(call, "TaskTimedOut", "Task Timed Out: 'Provided task does not exist anymore'");
     } else if (call->http_status != 200) {
-        states_refuse(call);
-    } else if (wanted.len != token.len || CRYPTO_memcmp(wanted.ptr, token.ptr, token.len) != 0) {
+        states_forward_error(call);
+    } else if (expected.len != token.len || CRYPTO_memcmp(expected.ptr, token.ptr, token.len) != 0) {
         states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
     } else {
         call->found(call);
@@ -159,7 +159,7 @@ static void answer_heard(struct states_call *call)
 
 /* Reads the Task named by the request's taskToken and verifies the token, then calls found to write
  * the status. */
-static void answer(struct states_call *call, void (*found)(struct states_call *call))
+static void with_token(struct states_call *call, void (*found)(struct states_call *call))
 {
     struct tt_str token = states_text(call, "taskToken");
     ptrdiff_t dot = tt_str_find(token, '.');
@@ -177,7 +177,7 @@ static void answer(struct states_call *call, void (*found)(struct states_call *c
             is_name && ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '.');
     }
     if (is_name) {
-        ask_for_task(call);
+        get_token_task(call);
     } else {
         states_fail(call, "InvalidToken", "Invalid Token: 'Invalid token'");
     }
@@ -200,12 +200,12 @@ static void succeed_found(struct states_call *call)
     put_status(call,
                TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, output: %}", TT_IN("Succeeded"),
                              TT_IN(worker_of(call)), TT_IN(yyjson_doc_get_root(doc))),
-               put_heard);
+               on_put_status);
 }
 
 static void succeed(struct states_call *call)
 {
-    answer(call, succeed_found);
+    with_token(call, succeed_found);
 }
 
 static void fail_found(struct states_call *call)
@@ -214,33 +214,33 @@ static void fail_found(struct states_call *call)
                TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, error: %?, cause: %?}",
                              TT_IN("Failed"), TT_IN(worker_of(call)),
                              TT_IN(states_text(call, "error")), TT_IN(states_text(call, "cause"))),
-               put_heard);
+               on_put_status);
 }
 
 static void fail(struct states_call *call)
 {
-    answer(call, fail_found);
+    with_token(call, fail_found);
 }
 
-static void beat_found(struct states_call *call)
+static void heartbeat_found(struct states_call *call)
 {
     char now[TT_TIME_TEXT_SIZE];
     size_t size = tt_time_format(tt_clock_wall_ms(call->rq->worker->api->config.clock), now);
     put_status(call,
                TT_JSON_BUILD(call->doc, "{phase: %, worker: %?, heartbeatTime: %}",
                              TT_IN("Running"), TT_IN(worker_of(call)), TT_IN(tt_str(now, size))),
-               put_heard);
+               on_put_status);
 }
 
-static void beat(struct states_call *call)
+static void heartbeat(struct states_call *call)
 {
-    answer(call, beat_found);
+    with_token(call, heartbeat_found);
 }
 
 const struct states_operation states_task_operations[] = {
     {"GetActivityTask", get_task},
     {"SendTaskSuccess", succeed},
     {"SendTaskFailure", fail},
-    {"SendTaskHeartbeat", beat},
+    {"SendTaskHeartbeat", heartbeat},
     {NULL, NULL},
 };

@@ -4,29 +4,29 @@
 
 enum { RETRIES_MAX = 100 }; /* each retry is simulated */
 
-bool trial_is_map(const struct trial *trial)
+bool test_state_is_map(const struct test_state *test)
 {
-    return tt_str_eq_c(trial->type, "Map");
+    return tt_str_eq_c(test->type, "Map");
 }
 
-bool trial_is_fan(const struct trial *trial)
+bool test_state_is_fanout(const struct test_state *test)
 {
-    return tt_str_eq_c(trial->type, "Parallel") || trial_is_map(trial);
+    return tt_str_eq_c(test->type, "Parallel") || test_state_is_map(test);
 }
 
-yyjson_mut_val *trial_result(const struct trial *trial)
+yyjson_mut_val *test_state_result(const struct test_state *test)
 {
     yyjson_mut_doc *doc = NULL;
-    int r = trial->result.len > 0 ? tt_json_parse(trial->call->arena, trial->result,
-                                                  TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL)
+    int r = test->result.len > 0 ? tt_json_parse(test->call->arena, test->result,
+                                                  TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL)
                                   : TT_ENOTFOUND;
     return r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
 }
 
-yyjson_mut_val *trial_given(const struct states_call *call, const char *member)
+yyjson_mut_val *test_state_object_arg(const struct states_call *call, const char *member)
 {
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_parse(call->arena, states_text(call, member), TT_JSON_DUPLICATES_REFUSE, NULL,
+    int r = tt_json_parse(call->arena, states_text(call, member), TT_JSON_DUPLICATES_REJECT, NULL,
                           &doc, NULL);
     yyjson_mut_val *root = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
     return yyjson_mut_is_obj(root) ? root : NULL;
@@ -53,80 +53,80 @@ static yyjson_mut_val *find_in(yyjson_mut_val *machine, struct tt_str name)
     return found;
 }
 
-static bool is_inside(const struct trial *trial, struct tt_str name)
+static bool is_inside(const struct test_state *test, struct tt_str name)
 {
-    yyjson_mut_doc *doc = trial->call->doc;
-    yyjson_mut_val *machine = TT_JSON_BUILD(doc, "{States: {Outer: %}}", TT_IN(trial->state));
+    yyjson_mut_doc *doc = test->call->doc;
+    yyjson_mut_val *machine = TT_JSON_BUILD(doc, "{States: {Outer: %}}", TT_IN(test->state));
     return !tt_str_eq_c(name, "Outer") && find_in(machine, name) != NULL;
 }
 
 /* Validates stateConfiguration. Returns an error message, or NULL. */
-static const char *configuration_problem(const struct trial *trial)
+static const char *configuration_error(const struct test_state *test)
 {
-    yyjson_val *given = trial->configuration;
+    yyjson_val *given = test->configuration;
     yyjson_val *failures = yyjson_obj_get(given, "mapIterationFailureCount");
     struct tt_str cause = tt_json_get_str(given, "errorCausedByState");
     int64_t retries = tt_json_get_i64(given, "retrierRetryCount", 0);
     if (yyjson_obj_get(given, "mapItemReaderData") != NULL) {
         return "mapItemReaderData is not supported";
     }
-    if (trial->mock == NULL && failures != NULL) {
+    if (test->mock == NULL && failures != NULL) {
         return "TestState does not support MapIterationFailureCount when a mock is not specified.";
     }
-    if (trial->mock == NULL && given != NULL) {
+    if (test->mock == NULL && given != NULL) {
         return "stateConfiguration requires a mock";
     }
-    if (failures != NULL && !trial_is_map(trial)) {
+    if (failures != NULL && !test_state_is_map(test)) {
         return "mapIterationFailureCount applies only to Map states";
     }
     if (retries < 0 || retries > RETRIES_MAX) {
         return "retrierRetryCount must be between 0 and 100";
     }
-    if (cause.len > 0 && !is_inside(trial, cause)) {
+    if (cause.len > 0 && !is_inside(test, cause)) {
         return "errorCausedByState must name a state inside the Map or Parallel state";
     }
     return NULL;
 }
 
 /* Rejects unsupported options. Returns false after responding with an error. */
-static bool check_wishes(const struct trial *trial)
+static bool check_options(const struct test_state *test)
 {
-    const char *problem = configuration_problem(trial);
-    bool is_done = trial->mock == NULL && tt_str_eq_c(trial->type, "Task");
-    bool wants_secrets = yyjson_is_true(yyjson_obj_get(trial->call->in, "revealSecrets"));
-    if (trial->mock != NULL && wants_secrets) {
-        problem = "TestState does not support RevealSecrets when a mock is specified.";
-    } else if (is_done && wants_secrets) {
-        problem = "revealSecrets is not supported: responses never contain secrets";
-    } else if (is_done && states_text(trial->call, "context").len > 0) {
-        problem = "context requires a mock";
+    const char *error = configuration_error(test);
+    bool is_executed = test->mock == NULL && tt_str_eq_c(test->type, "Task");
+    bool wants_secrets = yyjson_is_true(yyjson_obj_get(test->call->in, "revealSecrets"));
+    if (test->mock != NULL && wants_secrets) {
+        error = "TestState does not support RevealSecrets when a mock is specified.";
+    } else if (is_executed && wants_secrets) {
+        error = "revealSecrets is not supported: responses never contain secrets";
+    } else if (is_executed && states_text(test->call, "context").len > 0) {
+        error = "context requires a mock";
     }
-    if (problem != NULL) {
-        states_fail(trial->call, "ValidationException", "%s", problem);
+    if (error != NULL) {
+        states_fail(test->call, "ValidationException", "%s", error);
     }
-    return problem == NULL;
+    return error == NULL;
 }
 
 /* Checks whether the state type requires or forbids a mock. Returns false after responding with an
  * error. */
-static bool check_type(const struct trial *trial)
+static bool check_type(const struct test_state *test)
 {
-    bool is_task = tt_str_eq_c(trial->type, "Task");
-    if (trial->mock == NULL && trial_is_fan(trial)) {
-        states_fail(trial->call, "InvalidDefinition",
+    bool is_task = tt_str_eq_c(test->type, "Task");
+    if (test->mock == NULL && test_state_is_fanout(test)) {
+        states_fail(test->call, "InvalidDefinition",
                     "TestState API does not support Map or Parallel states. Supported state types "
                     "include: [Task, Wait, Pass, Succeed, Fail, Choice]");
         return false;
     }
-    if (trial->mock == NULL && is_task && states_text(trial->call, "roleArn").len == 0) {
-        states_fail(trial->call, "ValidationException",
+    if (test->mock == NULL && is_task && states_text(test->call, "roleArn").len == 0) {
+        states_fail(test->call, "ValidationException",
                     "RoleArn must be specified when testing a Task state");
         return false;
     }
-    if (trial->mock != NULL && !is_task && !trial_is_fan(trial)) {
-        states_fail(trial->call, "ValidationException",
+    if (test->mock != NULL && !is_task && !test_state_is_fanout(test)) {
+        states_fail(test->call, "ValidationException",
                     "State type '%.*s' is not supported when a mock is specified",
-                    TT_STR_ARG(trial->type));
+                    TT_STR_ARG(test->type));
         return false;
     }
     return true;
@@ -142,16 +142,16 @@ static bool is_service(struct tt_str resource)
 
 /* Validates the mock result against the service's response shape. An unknown shape is an error only
  * if fieldValidationMode is set. Returns false after responding with an error. */
-static bool check_answer(const struct trial *trial)
+static bool check_mock_result(const struct test_state *test)
 {
-    struct tt_str mode = tt_json_get_str(trial->mock, "fieldValidationMode");
-    struct tt_str resource = tt_json_mut_get_str(trial->state, "Resource");
-    struct states_answer answer = {.is_complete = !tt_str_eq_c(mode, "PRESENT")};
-    const char *shape = states_answer_shape(resource);
-    yyjson_mut_val *result = trial_result(trial);
-    if (mode.len > 0 && answer.is_complete && !tt_str_eq_c(mode, "STRICT") &&
+    struct tt_str mode = tt_json_get_str(test->mock, "fieldValidationMode");
+    struct tt_str resource = tt_json_mut_get_str(test->state, "Resource");
+    struct states_mock mock = {.is_strict = !tt_str_eq_c(mode, "PRESENT")};
+    const char *shape = states_mock_shape(resource);
+    yyjson_mut_val *result = test_state_result(test);
+    if (mode.len > 0 && mock.is_strict && !tt_str_eq_c(mode, "STRICT") &&
         !tt_str_eq_c(mode, "NONE")) {
-        states_fail(trial->call, "ValidationException",
+        states_fail(test->call, "ValidationException",
                     "fieldValidationMode must be STRICT, PRESENT or NONE");
         return false;
     }
@@ -159,81 +159,81 @@ static bool check_answer(const struct trial *trial)
         return true;
     }
     if (shape == NULL && mode.len > 0 && is_service(resource)) {
-        states_fail(trial->call, "ValidationException",
+        states_fail(test->call, "ValidationException",
                     "The response shape of '%.*s' is unknown: fieldValidationMode must be NONE",
                     TT_STR_ARG(resource));
         return false;
     }
-    if (shape != NULL && !states_answer_check(&answer, shape, result)) {
-        states_fail(trial->call, "ValidationException", "Mock result schema validation error: %s",
-                    answer.problem);
+    if (shape != NULL && !states_mock_validate(&mock, shape, result)) {
+        states_fail(test->call, "ValidationException", "Mock result schema validation error: %s",
+                    mock.error);
         return false;
     }
     return true;
 }
 
-static size_t branch_count(const struct trial *trial)
+static size_t branch_count(const struct test_state *test)
 {
-    return yyjson_mut_arr_size(tt_json_member(trial->state, TT_STR("Branches")));
+    return yyjson_mut_arr_size(tt_json_member(test->state, TT_STR("Branches")));
 }
 
 /* Validates the mock result of a Map or Parallel state. Returns false after responding with an
  * error. */
-static bool check_fan(const struct trial *trial)
+static bool check_fanout_result(const struct test_state *test)
 {
-    yyjson_mut_val *result = trial_result(trial);
-    bool is_written = tt_json_member(trial->state, TT_STR("ResultWriter")) != NULL;
-    const char *problem = NULL;
-    if (is_written && !yyjson_mut_is_obj(result)) {
-        problem = "Mocked result must be a JSON object.";
-    } else if (!is_written && !yyjson_mut_is_arr(result)) {
-        problem = "Mocked result must be an array.";
-    } else if (tt_str_eq_c(trial->type, "Parallel") &&
-               yyjson_mut_arr_size(result) != branch_count(trial)) {
-        problem = "Mocked result must contain the same number of items as number of Parallel "
+    yyjson_mut_val *result = test_state_result(test);
+    bool has_writer = tt_json_member(test->state, TT_STR("ResultWriter")) != NULL;
+    const char *error = NULL;
+    if (has_writer && !yyjson_mut_is_obj(result)) {
+        error = "Mocked result must be a JSON object.";
+    } else if (!has_writer && !yyjson_mut_is_arr(result)) {
+        error = "Mocked result must be an array.";
+    } else if (tt_str_eq_c(test->type, "Parallel") &&
+               yyjson_mut_arr_size(result) != branch_count(test)) {
+        error = "Mocked result must contain the same number of items as number of Parallel "
                   "branches.";
     }
-    if (problem != NULL) {
-        states_fail(trial->call, "ValidationException", "%s", problem);
+    if (error != NULL) {
+        states_fail(test->call, "ValidationException", "%s", error);
     }
-    return problem == NULL;
+    return error == NULL;
 }
 
 /* Validates the mock. Returns false after responding with an error. */
-static bool check_mock(const struct trial *trial)
+static bool check_mock(const struct test_state *test)
 {
-    struct tt_str result = tt_json_get_str(trial->mock, "result");
-    if (!check_wishes(trial) || !check_type(trial)) {
+    struct tt_str result = tt_json_get_str(test->mock, "result");
+    if (!check_options(test) || !check_type(test)) {
         return false;
     }
-    if (result.len > 0 && yyjson_obj_get(trial->mock, "errorOutput") != NULL) {
-        states_fail(trial->call, "ValidationException",
+    if (result.len > 0 && yyjson_obj_get(test->mock, "errorOutput") != NULL) {
+        states_fail(test->call, "ValidationException",
                     "A test mock should have only one of the following fields: [result, "
                     "errorOutput].");
         return false;
     }
-    return trial_is_fan(trial) && result.len > 0 ? check_fan(trial) : check_answer(trial);
+    return test_state_is_fanout(test) && result.len > 0 ? check_fanout_result(test) : check_mock_result(test);
 }
 
 /* Finds the state, given alone or by name within a definition. Returns false after responding with
  * an error. */
-static bool find_state(struct trial *trial)
+static bool find_state(struct test_state *test)
 {
-    struct states_call *call = trial->call;
+    struct states_call *call = test->call;
     yyjson_mut_doc *doc = NULL;
     struct tt_str name = states_text(call, "stateName");
-    int r = tt_json_parse(call->arena, states_text(call, "definition"), TT_JSON_DUPLICATES_REFUSE,
+    int r = tt_json_parse(call->arena, states_text(call, "definition"), TT_JSON_DUPLICATES_REJECT,
                           NULL, &doc, NULL);
     yyjson_mut_val *root = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
-    trial->name = name.len > 0 ? name : TT_STR("StateName");
-    trial->state = trial->given = name.len > 0 ? find_in(root, name) : root;
-    trial->type = tt_json_mut_get_str(trial->state, "Type");
-    if (r != TT_OK || trial->state == NULL) {
+    test->name = name.len > 0 ? name : TT_STR("StateName");
+    test->state = test->defined = name.len > 0 ? find_in(root, name) : root;
+    test->type = tt_json_mut_get_str(test->state, "Type");
+    if (r != TT_OK || test->state == NULL) {
         states_fail(call, r != TT_OK ? "InvalidDefinition" : "ValidationException",
                     r != TT_OK ? "Invalid State Machine Definition: 'INVALID_JSON_DESCRIPTION'"
                                : "State not found in definition");
     }
-    return trial->state != NULL;
+    return test->state != NULL;
 }
 
 /* The allowed fields of the context object ($$). */
@@ -271,7 +271,7 @@ static const struct context_field *context_field(struct tt_str part, struct tt_s
 }
 
 /* Validates one part of the context object. Returns an error message, or NULL. */
-static const char *context_part_problem(struct tt_arena *arena, struct tt_str part,
+static const char *context_part_error(struct tt_arena *arena, struct tt_str part,
                                         yyjson_mut_val *fields)
 {
     size_t i, count;
@@ -296,40 +296,40 @@ static const char *context_part_problem(struct tt_arena *arena, struct tt_str pa
     return NULL;
 }
 
-static const char *context_problem(struct tt_arena *arena, yyjson_mut_val *context)
+static const char *context_error(struct tt_arena *arena, yyjson_mut_val *context)
 {
     size_t i, count;
     yyjson_mut_val *key, *fields;
-    const char *problem = NULL;
+    const char *error = NULL;
     yyjson_mut_obj_foreach(context, i, count, key, fields)
     {
-        if (problem == NULL) {
-            problem = context_part_problem(arena, tt_json_mut_str_of(key), fields);
+        if (error == NULL) {
+            error = context_part_error(arena, tt_json_mut_str_of(key), fields);
         }
     }
-    return problem;
+    return error;
 }
 
 /* Validates the context object and the variables. Returns false after responding with an error. */
-static bool check_given(const struct trial *trial)
+static bool check_context(const struct test_state *test)
 {
-    struct states_call *call = trial->call;
-    struct tt_str resource = tt_json_mut_get_str(trial->state, "Resource");
+    struct states_call *call = test->call;
+    struct tt_str resource = tt_json_mut_get_str(test->state, "Resource");
     bool is_awaited = tt_str_find_str(resource, TT_STR(".sync")) >= 0 ||
                       tt_str_ends(resource, TT_STR(".waitForTaskToken"));
-    const char *problem = context_problem(call->arena, trial_given(call, "context"));
-    if (problem != NULL) {
-        states_fail(call, "ValidationException", "Invalid Context object provided: %s", problem);
-    } else if (states_text(call, "context").len > 0 && trial_given(call, "context") == NULL) {
+    const char *error = context_error(call->arena, test_state_object_arg(call, "context"));
+    if (error != NULL) {
+        states_fail(call, "ValidationException", "Invalid Context object provided: %s", error);
+    } else if (states_text(call, "context").len > 0 && test_state_object_arg(call, "context") == NULL) {
         states_fail(call, "ValidationException",
                     "Invalid Context object provided: not a JSON object");
-    } else if (tt_json_member(trial_given(call, "context"), TT_STR("Task")) != NULL &&
+    } else if (tt_json_member(test_state_object_arg(call, "context"), TT_STR("Task")) != NULL &&
                !is_awaited) {
         states_fail(call, "ValidationException",
                     "Invalid Context object provided: Context object contains 'Task' when state is "
                     "not a Task state with a '.sync' or '.waitForTaskToken' service integration "
                     "pattern");
-    } else if (states_text(call, "variables").len > 0 && trial_given(call, "variables") == NULL) {
+    } else if (states_text(call, "variables").len > 0 && test_state_object_arg(call, "variables") == NULL) {
         states_fail(call, "ValidationException", "variables must be a JSON object");
     } else {
         return true;
@@ -337,7 +337,7 @@ static bool check_given(const struct trial *trial)
     return false;
 }
 
-bool trial_check(struct trial *trial)
+bool test_state_validate(struct test_state *test)
 {
-    return find_state(trial) && check_mock(trial) && check_given(trial);
+    return find_state(test) && check_mock(test) && check_context(test);
 }

@@ -15,90 +15,90 @@ enum {
 };
 #define NESTED  "arn:aws:states:::states:startExecution"
 #define HTTP    "arn:aws:states:::http:invoke"
-#define REFUSED "States.Http.StatusCode." /* followed by the HTTP status */
+#define HTTP_ERROR "States.Http.StatusCode." /* followed by the HTTP status */
 
 /* Returns a definition that only runs the task. Result processing happens later, in
  * test_state.c. */
-static struct tt_str definition_of(const struct trial *trial)
+static struct tt_str definition_of(const struct test_state *test)
 {
     static const char *const kept[] = {
         "Type",           "Resource",           "InputPath",        "Parameters",
         "TimeoutSeconds", "TimeoutSecondsPath", "HeartbeatSeconds", "HeartbeatSecondsPath",
         "Credentials"};
-    yyjson_mut_doc *doc = trial->call->doc;
+    yyjson_mut_doc *doc = test->call->doc;
     yyjson_mut_val *state = yyjson_mut_obj(doc);
     yyjson_mut_val *states = yyjson_mut_obj(doc);
-    bool is_good = tt_json_put(doc, state, TT_STR("End"), yyjson_mut_true(doc));
+    bool ok = tt_json_put(doc, state, TT_STR("End"), yyjson_mut_true(doc));
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
-        yyjson_mut_val *value = tt_json_member(trial->state, tt_str_c(kept[i]));
-        is_good = is_good && (value == NULL ||
+        yyjson_mut_val *value = tt_json_member(test->state, tt_str_c(kept[i]));
+        ok = ok && (value == NULL ||
                               tt_json_put(doc, state, tt_str_c(kept[i]), tt_json_copy(doc, value)));
     }
-    if (!is_good || !tt_json_put(doc, states, trial->name, state)) {
+    if (!ok || !tt_json_put(doc, states, test->name, state)) {
         return TT_STR("");
     }
     yyjson_mut_val *machine =
-        TT_JSON_BUILD(doc, "{StartAt: %, TimeoutSeconds: %, States: %}", TT_IN(trial->name),
+        TT_JSON_BUILD(doc, "{StartAt: %, TimeoutSeconds: %, States: %}", TT_IN(test->name),
                       TT_IN((int)TIMEOUT_S), TT_IN(states));
-    return machine != NULL ? trial_text(trial->call, machine) : TT_STR("");
+    return machine != NULL ? test_state_json(test->call, machine) : TT_STR("");
 }
 
-static void ended(struct states_call *call)
+static void on_end(struct states_call *call)
 {
-    struct trial *trial = call->trial;
+    struct test_state *test = call->test_state;
     yyjson_val *execution = call->object;
     if (strcmp(tt_workflow_status(execution), "SUCCEEDED") == 0) {
-        trial->result =
+        test->result =
             tt_json_mut_str_of(states_json_text(call, tt_json_get(execution, "status.output")));
     } else {
         struct tt_str error = tt_json_get_str(execution, "status.error");
-        trial->error = error.len > 0 ? error : TT_STR("States.TaskFailed"); /* the execution was stopped */
-        trial->cause = tt_json_get_str(execution, "status.cause");
+        test->error = error.len > 0 ? error : TT_STR("States.TaskFailed"); /* the execution was stopped */
+        test->cause = tt_json_get_str(execution, "status.cause");
     }
-    trial->go_on(trial);
+    test->done(test);
 }
 
-static void created(struct states_call *call)
+static void on_create(struct states_call *call)
 {
     if (call->http_status == 201) {
-        states_await_end(call, ended);
+        states_await_end(call, on_end);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
-void trial_do_task(struct trial *trial, void (*go_on)(struct trial *trial))
+void test_state_run_task(struct test_state *test, void (*done)(struct test_state *trial))
 {
-    struct states_call *call = trial->call;
-    yyjson_mut_val *variables = trial_given(call, "variables");
-    struct tt_str resource = tt_json_mut_get_str(trial->state, "Resource");
+    struct states_call *call = test->call;
+    yyjson_mut_val *variables = test_state_object_arg(call, "variables");
+    struct tt_str resource = tt_json_mut_get_str(test->state, "Resource");
     yyjson_doc *input = NULL;
     char uuid[TT_UUID_TEXT_SIZE];
     tt_uuid_v4(uuid);
     const char *name = tt_arena_printf(call->arena, "test-%s", uuid);
-    int r = tt_json_read(call->arena, trial->input, &input, NULL);
-    call->trial = trial;
+    int r = tt_json_read(call->arena, test->input, &input, NULL);
+    call->test_state = test;
     call->name = tt_str_c(name != NULL ? name : "");
-    trial->go_on = go_on;
+    test->done = done;
     yyjson_mut_val *spec = TT_JSON_BUILD(
         call->doc, "{stateMachine: %, definition: %, roleArn: %, input: %}", TT_IN(call->name),
-        TT_IN(definition_of(trial)), TT_IN(states_text(call, "roleArn")),
+        TT_IN(definition_of(test)), TT_IN(states_text(call, "roleArn")),
         TT_IN(r == TT_OK ? yyjson_doc_get_root(input) : NULL));
-    bool is_good = r == TT_OK && spec != NULL &&
+    bool ok = r == TT_OK && spec != NULL &&
                    (variables == NULL || tt_json_put(call->doc, spec, TT_STR("variables"),
                                                      tt_json_copy(call->doc, variables)));
     /* A nested execution ends with its parent, so a parent keeps the normal retention. */
-    is_good =
-        is_good && (tt_str_starts(resource, TT_STR(NESTED)) ||
+    ok =
+        ok && (tt_str_starts(resource, TT_STR(NESTED)) ||
                     tt_json_put_i64(call->doc, spec, TT_STR("ttlSecondsAfterFinished"), TTL_S));
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = TT_HTTP_POST,
         .plural = "executions",
         .body = TT_JSON_BUILD(call->doc, "{metadata: {name: %}, spec: %}", TT_IN(call->name),
-                              TT_IN(is_good ? spec : NULL)),
-        .next = created};
-    if (question.body != NULL) {
-        states_ask(call, &question);
+                              TT_IN(ok ? spec : NULL)),
+        .next = on_create};
+    if (request.body != NULL) {
+        states_send(call, &request);
     } else {
         states_fail(call, "InvalidExecutionInput", "the input is not valid JSON or is too large");
     }
@@ -107,34 +107,34 @@ void trial_do_task(struct trial *trial, void (*go_on)(struct trial *trial))
 /* ---- HTTP task request and response ---- */
 
 /* Returns a string as it is, and any other value as JSON. */
-static struct tt_str plain(const struct trial *trial, yyjson_mut_val *value)
+static struct tt_str plain(const struct test_state *test, yyjson_mut_val *value)
 {
-    return yyjson_mut_is_str(value) ? tt_json_mut_str_of(value) : trial_text(trial->call, value);
+    return yyjson_mut_is_str(value) ? tt_json_mut_str_of(value) : test_state_json(test->call, value);
 }
 
-static yyjson_mut_val *url_of(const struct trial *trial, yyjson_mut_val *parameters)
+static yyjson_mut_val *url_of(const struct test_state *test, yyjson_mut_val *parameters)
 {
     size_t i, count;
     yyjson_mut_val *key, *value;
     struct tt_str endpoint = tt_json_mut_get_str(parameters, "ApiEndpoint");
-    char mark = tt_str_find(endpoint, '?') >= 0 ? '&' : '?';
+    char separator = tt_str_find(endpoint, '?') >= 0 ? '&' : '?';
     TT_AUTO_BUF struct tt_buf url;
     tt_buf_init(&url, WIRE_SIZE_MAX);
     tt_buf_str(&url, endpoint);
     yyjson_mut_obj_foreach(tt_json_member(parameters, TT_STR("QueryParameters")), i, count, key,
                            value)
     {
-        tt_buf_char(&url, mark);
+        tt_buf_char(&url, separator);
         tt_uri_encode(&url, tt_json_mut_str_of(key));
         tt_buf_char(&url, '=');
-        tt_uri_encode(&url, plain(trial, value));
-        mark = '&';
+        tt_uri_encode(&url, plain(test, value));
+        separator = '&';
     }
-    return tt_buf_ok(&url) ? yyjson_mut_strncpy(trial->call->doc, url.ptr, url.len) : NULL;
+    return tt_buf_ok(&url) ? yyjson_mut_strncpy(test->call->doc, url.ptr, url.len) : NULL;
 }
 
 /* Formats headers as "[name: value, other: value]". */
-static yyjson_mut_val *headers_of(const struct trial *trial, yyjson_mut_val *headers)
+static yyjson_mut_val *headers_of(const struct test_state *test, yyjson_mut_val *headers)
 {
     size_t i, count;
     yyjson_mut_val *key, *value;
@@ -145,51 +145,51 @@ static yyjson_mut_val *headers_of(const struct trial *trial, yyjson_mut_val *hea
     {
         value = yyjson_mut_is_arr(value) ? yyjson_mut_arr_get_first(value) : value;
         tt_buf_printf(&text, "%s%.*s: ", i > 0 ? ", " : "", TT_STR_ARG(tt_json_mut_str_of(key)));
-        tt_buf_str(&text, plain(trial, value));
+        tt_buf_str(&text, plain(test, value));
     }
     tt_buf_char(&text, ']');
-    return tt_buf_ok(&text) ? yyjson_mut_strncpy(trial->call->doc, text.ptr, text.len) : NULL;
+    return tt_buf_ok(&text) ? yyjson_mut_strncpy(test->call->doc, text.ptr, text.len) : NULL;
 }
 
-static struct tt_str body_of(const struct trial *trial, yyjson_mut_val *value)
+static struct tt_str body_of(const struct test_state *test, yyjson_mut_val *value)
 {
-    return value != NULL ? plain(trial, value) : TT_STR("");
+    return value != NULL ? plain(test, value) : TT_STR("");
 }
 
 /* Builds the response data. For an HTTP error, the status comes from the error name and the body
  * from the cause. */
-static yyjson_mut_val *response_of(const struct trial *trial, const char *protocol)
+static yyjson_mut_val *response_of(const struct test_state *test, const char *protocol)
 {
-    yyjson_mut_val *result = trial_result(trial);
-    yyjson_mut_val *headers = headers_of(trial, tt_json_member(result, TT_STR("Headers")));
+    yyjson_mut_val *result = test_state_result(test);
+    yyjson_mut_val *headers = headers_of(test, tt_json_member(result, TT_STR("Headers")));
     char digits[TT_U64_DIGITS_MAX];
     int64_t code = tt_json_mut_get_i64(result, "StatusCode", 0);
     struct tt_str status = tt_str(digits, tt_u64_digits((uint64_t)code, digits));
-    struct tt_str body = body_of(trial, tt_json_member(result, TT_STR("ResponseBody")));
+    struct tt_str body = body_of(test, tt_json_member(result, TT_STR("ResponseBody")));
     if (result == NULL) {
-        status = tt_str_skip(trial->error, sizeof REFUSED - 1);
-        body = trial->cause;
+        status = tt_str_skip(test->error, sizeof HTTP_ERROR - 1);
+        body = test->cause;
     }
-    return TT_JSON_BUILD(trial->call->doc, "{protocol: %, statusCode: %, headers: %, body: %?}",
+    return TT_JSON_BUILD(test->call->doc, "{protocol: %, statusCode: %, headers: %, body: %?}",
                          TT_IN(protocol), TT_IN(status), TT_IN(headers), TT_IN(body));
 }
 
-bool trial_tell_http(const struct trial *trial, yyjson_mut_val *data, yyjson_mut_val *parameters)
+bool test_state_add_http(const struct test_state *test, yyjson_mut_val *data, yyjson_mut_val *parameters)
 {
-    yyjson_mut_doc *doc = trial->call->doc;
+    yyjson_mut_doc *doc = test->call->doc;
     struct tt_str url = tt_json_mut_get_str(parameters, "ApiEndpoint");
     const char *protocol = tt_str_starts(url, TT_STR("http://")) ? "http" : "https";
-    bool is_refused = tt_str_starts(trial->error, TT_STR(REFUSED));
-    if (trial->mock != NULL || !tt_str_eq_c(states_text(trial->call, "inspectionLevel"), "TRACE") ||
-        !tt_str_eq_c(tt_json_mut_get_str(trial->state, "Resource"), HTTP)) {
+    bool is_http_error = tt_str_starts(test->error, TT_STR(HTTP_ERROR));
+    if (test->mock != NULL || !tt_str_eq_c(states_text(test->call, "inspectionLevel"), "TRACE") ||
+        !tt_str_eq_c(tt_json_mut_get_str(test->state, "Resource"), HTTP)) {
         return true;
     }
     yyjson_mut_val *request = TT_JSON_BUILD(
         doc, "{protocol: %, method: %, url: %, headers: %, body: %?}", TT_IN(protocol),
-        TT_IN(tt_json_mut_get_str(parameters, "Method")), TT_IN(url_of(trial, parameters)),
-        TT_IN(headers_of(trial, tt_json_member(parameters, TT_STR("Headers")))),
-        TT_IN(body_of(trial, tt_json_member(parameters, TT_STR("RequestBody")))));
+        TT_IN(tt_json_mut_get_str(parameters, "Method")), TT_IN(url_of(test, parameters)),
+        TT_IN(headers_of(test, tt_json_member(parameters, TT_STR("Headers")))),
+        TT_IN(body_of(test, tt_json_member(parameters, TT_STR("RequestBody")))));
     return tt_json_put(doc, data, TT_STR("request"), request) &&
-           ((trial->result.len == 0 && !is_refused) ||
-            tt_json_put(doc, data, TT_STR("response"), response_of(trial, protocol)));
+           ((test->result.len == 0 && !is_http_error) ||
+            tt_json_put(doc, data, TT_STR("response"), response_of(test, protocol)));
 }

@@ -9,21 +9,21 @@
 
 enum {
     TRIES_MAX = 10,
-    LEFT_MS_MAX = 10 * 1000, /* garbage collection normally takes under a second */
+    REMOVAL_WAIT_MS = 10 * 1000, /* garbage collection normally takes under a second */
     DESCRIPTION_MAX = 256,   /* characters */
 };
 #define MISSING "StateMachineDoesNotExist"
 
 /* ---- publishing ---- */
 
-static void look_at_machine(struct states_call *call);
+static void get_machine(struct states_call *call);
 
 static struct tt_str uid_of(yyjson_val *object)
 {
     return tt_json_get_str(object, "metadata.uid");
 }
 
-bool states_is_of_machine(const struct states_call *call, yyjson_val *version)
+bool states_is_owned(const struct states_call *call, yyjson_val *version)
 {
     yyjson_val *owner = yyjson_arr_get_first(tt_json_get(version, "metadata.ownerReferences"));
     return tt_str_eq(tt_json_get_str(owner, "uid"), uid_of(call->object));
@@ -31,7 +31,7 @@ bool states_is_of_machine(const struct states_call *call, yyjson_val *version)
 
 static bool is_published(const struct states_call *call, yyjson_val *version)
 {
-    return states_is_of_machine(call, version) &&
+    return states_is_owned(call, version) &&
            tt_json_get_i64(version, "spec.generation", 0) ==
                tt_json_get_i64(call->object, "metadata.generation", 1);
 }
@@ -42,84 +42,84 @@ static void finish(struct states_call *call)
     call->found(call);
 }
 
-static int look(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int on_store_change(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    struct states_call *call = rq->told;
+    struct states_call *call = rq->dialect_op;
     uint64_t now_ms = api_now_ms(rq->worker);
     (void)err;
     if (tt_version_get(version, rq->key) != NULL && now_ms < call->deadline_ms) {
-        api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, look);
+        api_wait(rq, tt_version_revision(version), call->deadline_ms - now_ms, on_store_change);
     } else {
         call->next(call);
     }
     return TT_OK;
 }
 
-bool states_await_removal(struct states_call *call, void (*again)(struct states_call *call))
+bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call))
 {
     uint64_t revision = 0, now_ms = api_now_ms(call->rq->worker);
-    call->deadline_ms = call->deadline_ms > 0 ? call->deadline_ms : now_ms + LEFT_MS_MAX;
-    if (call->http_status != 200 || states_is_of_machine(call, call->out) ||
+    call->deadline_ms = call->deadline_ms > 0 ? call->deadline_ms : now_ms + REMOVAL_WAIT_MS;
+    if (call->http_status != 200 || states_is_owned(call, call->out) ||
         now_ms >= call->deadline_ms) { /* it was orphaned on purpose */
         return false;
     }
     (void)tt_str_to_u64(tt_json_get_str(call->out, "metadata.resourceVersion"), &revision);
-    call->next = again;
-    api_wait(call->rq, revision, call->deadline_ms - now_ms, look);
+    call->next = retry;
+    api_wait(call->rq, revision, call->deadline_ms - now_ms, on_store_change);
     return true;
 }
 
 /* Handles the existing object that has the next version's name. */
-static void taken_heard(struct states_call *call)
+static void on_existing(struct states_call *call)
 {
     if (++call->tries >= TRIES_MAX) {
         states_fail(call, "ConflictException", "the name of the next version of '%.*s' is already in use",
                     TT_STR_ARG(call->arn));
-    } else if (!states_await_removal(call, look_at_machine)) {
-        look_at_machine(call);
+    } else if (!states_await_removal(call, get_machine)) {
+        get_machine(call);
     }
 }
 
-static void made_heard(struct states_call *call)
+static void on_create(struct states_call *call)
 {
     if (call->http_status == 201) {
         finish(call);
     } else if (call->http_status == 409) {
-        const struct states_question question = {
-            .plural = "statemachineversions", .name = call->name, .next = taken_heard};
-        states_ask(call, &question);
+        const struct states_subrequest request = {
+            .plural = "statemachineversions", .name = call->name, .next = on_existing};
+        states_send(call, &request);
     } else if (call->http_status == 413) {
         states_fail(call, "ServiceQuotaExceededException", "%.*s",
                     TT_STR_ARG(tt_json_get_str(call->out, "message")));
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
-static void make(struct states_call *call)
+static void create_version(struct states_call *call)
 {
     int64_t latest = tt_json_get_i64(call->object, "status.latestVersion", 0);
     call->name = tt_workflow_version_name(call->arena, call->machine, latest + 1);
     yyjson_mut_val *spec = TT_JSON_BUILD(
         call->doc, "{stateMachine: %, description: %?, generation: %}", TT_IN(call->machine),
         TT_IN(call->description), TT_IN(tt_json_get_i64(call->object, "metadata.generation", 1)));
-    const struct states_question question = {.method = TT_HTTP_POST,
+    const struct states_subrequest request = {.method = TT_HTTP_POST,
                                              .plural = "statemachineversions",
                                              .body = TT_JSON_BUILD(call->doc,
                                                                    "{metadata: {name: %}, spec: %}",
                                                                    TT_IN(call->name), TT_IN(spec)),
-                                             .next = made_heard};
-    states_ask(call, &question);
+                                             .next = on_create};
+    states_send(call, &request);
 }
 
-static void latest_heard(struct states_call *call)
+static void on_latest(struct states_call *call)
 {
     if (call->http_status == 200 && is_published(call, call->out)) {
         finish(call);
     } else if (call->http_status == 200 || call->http_status == 404) {
-        make(call);
+        create_version(call);
     } else {
-        states_refuse(call);
+        states_forward_error(call);
     }
 }
 
@@ -129,46 +129,46 @@ static const char *revision_shown(const struct states_call *call, yyjson_val *ma
     return revision[0] != '\0' ? revision : "INITIAL";
 }
 
-static void machine_heard(struct states_call *call)
+static void on_machine(struct states_call *call)
 {
-    struct tt_str wanted = states_text(call, "revisionId");
+    struct tt_str expected = states_text(call, "revisionId");
     if (call->http_status == 404) {
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
         return;
     }
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
         return;
     }
     int64_t latest = tt_json_get_i64(call->out, "status.latestVersion", 0);
     int64_t generation = tt_json_get_i64(call->out, "metadata.generation", 1);
     const char *revision = revision_shown(call, call->out);
     call->object = call->out;
-    if (wanted.len > 0 && !tt_str_eq_c(wanted, revision)) {
+    if (expected.len > 0 && !tt_str_eq_c(expected, revision)) {
         states_fail(call, "ConflictException",
                     "Failed to publish the State Machine version for revision %.*s. The current "
                     "State Machine revision is %s.",
-                    TT_STR_ARG(wanted), revision);
+                    TT_STR_ARG(expected), revision);
     } else if (call->generation > 0 && call->generation != generation) {
         states_fail(call, "ConflictException",
                     "Failed to publish the State Machine version: the State Machine was modified concurrently. The current State Machine revision is %s.",
                     revision);
     } else if (latest > 0) {
-        const struct states_question question = {
+        const struct states_subrequest request = {
             .plural = "statemachineversions",
             .name = tt_workflow_version_name(call->arena, call->machine, latest),
-            .next = latest_heard};
-        states_ask(call, &question);
+            .next = on_latest};
+        states_send(call, &request);
     } else {
-        make(call);
+        create_version(call);
     }
 }
 
-static void look_at_machine(struct states_call *call)
+static void get_machine(struct states_call *call)
 {
-    const struct states_question question = {
-        .plural = "statemachines", .name = call->machine, .next = machine_heard};
-    states_ask(call, &question);
+    const struct states_subrequest request = {
+        .plural = "statemachines", .name = call->machine, .next = on_machine};
+    states_send(call, &request);
 }
 
 bool states_check_description(struct states_call *call, struct tt_str description,
@@ -189,7 +189,7 @@ void states_publish(struct states_call *call, struct tt_str description,
 {
     call->description = description;
     call->found = found;
-    look_at_machine(call);
+    get_machine(call);
 }
 
 struct tt_str states_published_arn(const struct states_call *call)
@@ -200,7 +200,7 @@ struct tt_str states_published_arn(const struct states_call *call)
 
 static void publish_done(struct states_call *call)
 {
-    states_tell(call, TT_JSON_BUILD(
+    states_respond(call, TT_JSON_BUILD(
                           call->doc, "{stateMachineVersionArn: %, creationDate: %}",
                           TT_IN(states_published_arn(call)),
                           TT_IN(states_time(call, call->published, "metadata.creationTimestamp"))));
@@ -209,11 +209,11 @@ static void publish_done(struct states_call *call)
 static void publish(struct states_call *call)
 {
     struct tt_str description = states_text(call, "description");
-    if (!states_choice(call, "stateMachineArn", MISSING)) {
+    if (!states_parse_target(call, "stateMachineArn", MISSING)) {
         return;
     }
     if (call->version > 0 || call->alias.len > 0) { /* a version or alias cannot be published */
-        states_missing(call, MISSING);
+        states_fail_missing(call, MISSING);
     } else if (states_check_description(call, description, "description")) {
         states_publish(call, description, publish_done);
     }
@@ -223,7 +223,7 @@ static void publish(struct states_call *call)
 
 static void delete (struct states_call *call)
 {
-    if (!states_choice(call, "stateMachineVersionArn", "ResourceNotFound")) {
+    if (!states_parse_target(call, "stateMachineVersionArn", "ResourceNotFound")) {
         return;
     }
     if (call->version == 0) {
@@ -231,39 +231,39 @@ static void delete (struct states_call *call)
                     TT_STR_ARG(call->arn));
         return;
     }
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .method = TT_HTTP_DELETE,
         .plural = "statemachineversions",
         .name = tt_workflow_version_name(call->arena, call->machine, call->version),
-        .next = states_tell_deleted};
-    states_ask(call, &question);
+        .next = states_respond_deleted};
+    states_send(call, &request);
 }
 
 /* ---- list ---- */
 
 /* One version in a list. */
-struct shown {
+struct version_entry {
     uint64_t number;     /* version number */
     yyjson_val *version; /* metadata only */
 };
 
 static int by_number(const void *a, const void *b)
 {
-    uint64_t left = ((const struct shown *)a)->number, right = ((const struct shown *)b)->number;
+    uint64_t left = ((const struct version_entry *)a)->number, right = ((const struct version_entry *)b)->number;
     return left < right ? 1 : left > right ? -1 : 0; /* newest first */
 }
 
 /* Returns the state machine's own versions, newest first, or NULL if out of memory. */
-static struct shown *sort(const struct states_call *call, size_t *ret_count)
+static struct version_entry *sort(const struct states_call *call, size_t *ret_count)
 {
     yyjson_val *items = yyjson_obj_get(call->out, "items"), *version;
-    struct shown *all = tt_arena_alloc(call->arena, (yyjson_arr_size(items) + 1) * sizeof *all);
+    struct version_entry *all = tt_arena_alloc(call->arena, (yyjson_arr_size(items) + 1) * sizeof *all);
     size_t i, size, count = 0;
     yyjson_arr_foreach(items, i, size, version)
     {
         struct tt_str name = tt_json_get_str(version, "metadata.name");
         struct tt_str digits = tt_str_skip(name, call->machine.len + 1);
-        if (all != NULL && states_is_of_machine(call, version) &&
+        if (all != NULL && states_is_owned(call, version) &&
             tt_str_to_u64(digits, &all[count].number)) {
             all[count++].version = version;
         }
@@ -275,46 +275,46 @@ static struct shown *sort(const struct states_call *call, size_t *ret_count)
     return all;
 }
 
-static yyjson_mut_val *listed(const struct states_call *call, const struct shown *one)
+static yyjson_mut_val *list_item(const struct states_call *call, const struct version_entry *entry)
 {
-    struct tt_str arn = tt_workflow_version_arn(call->arena, call->title, (int64_t)one->number);
+    struct tt_str arn = tt_workflow_version_arn(call->arena, call->title, (int64_t)entry->number);
     return TT_JSON_BUILD(call->doc, "{stateMachineVersionArn: %, creationDate: %}", TT_IN(arn),
-                         TT_IN(states_time(call, one->version, "metadata.creationTimestamp")));
+                         TT_IN(states_time(call, entry->version, "metadata.creationTimestamp")));
 }
 
 /* Responds with up to max versions, starting at number from, or at the next older version if that
  * was deleted. */
-static void tell_page(struct states_call *call, uint64_t from, size_t max)
+static void respond_page(struct states_call *call, uint64_t from, size_t max)
 {
     size_t count = 0, at = 0;
     char next[TT_U64_DIGITS_MAX];
     yyjson_mut_val *list = yyjson_mut_arr(call->doc);
-    const struct shown *all = sort(call, &count);
-    bool is_good = all != NULL && list != NULL;
+    const struct version_entry *all = sort(call, &count);
+    bool ok = all != NULL && list != NULL;
     while (at < count && all[at].number > from) {
         at++;
     }
     size_t end = count - at > max ? at + max : count;
-    for (; is_good && at < end; at++) {
-        is_good = yyjson_mut_arr_append(list, listed(call, &all[at]));
+    for (; ok && at < end; at++) {
+        ok = yyjson_mut_arr_append(list, list_item(call, &all[at]));
     }
     size_t size = end < count ? tt_u64_digits(all[end].number, next) : 0;
     yyjson_mut_val *result = TT_JSON_BUILD(call->doc, "{stateMachineVersions: %, nextToken: %?}",
                                            TT_IN(list), TT_IN(tt_str(next, size)));
-    states_tell(call, is_good ? result : NULL);
+    states_respond(call, ok ? result : NULL);
 }
 
-static void list_heard(struct states_call *call)
+static void on_list(struct states_call *call)
 {
     size_t max = 0;
     uint64_t from = UINT64_MAX;
     struct tt_str token = states_text(call, "nextToken");
     if (call->http_status != 200) {
-        states_refuse(call);
+        states_forward_error(call);
     } else if (token.len > 0 && !tt_str_to_u64(token, &from)) {
         states_fail(call, "InvalidToken", "Invalid Token: '%.*s'", TT_STR_ARG(token));
     } else if (states_page_size(call, &max)) {
-        tell_page(call, from, max);
+        respond_page(call, from, max);
     }
 }
 
@@ -322,25 +322,25 @@ static void list_heard(struct states_call *call)
 static void list_found(struct states_call *call)
 {
     if (call->http_status != 200 && call->http_status != 404) {
-        states_refuse(call);
+        states_forward_error(call);
         return;
     }
     call->object = call->http_status == 200 ? call->out : NULL;
-    const struct states_question question = {
+    const struct states_subrequest request = {
         .plural = "statemachineversions",
-        .part = tt_arena_printf(call->arena, "?fieldSelector=spec.stateMachine%%3D%.*s",
+        .suffix = tt_arena_printf(call->arena, "?fieldSelector=spec.stateMachine%%3D%.*s",
                                 TT_STR_ARG(call->machine)),
-        .is_brief = true,
-        .next = list_heard};
-    states_ask(call, &question);
+        .is_metadata_only = true,
+        .next = on_list};
+    states_send(call, &request);
 }
 
 static void list(struct states_call *call)
 {
-    if (states_choice(call, "stateMachineArn", MISSING)) {
-        const struct states_question question = {
+    if (states_parse_target(call, "stateMachineArn", MISSING)) {
+        const struct states_subrequest request = {
             .plural = "statemachines", .name = call->machine, .next = list_found};
-        states_ask(call, &question);
+        states_send(call, &request);
     }
 }
 

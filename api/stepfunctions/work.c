@@ -12,9 +12,9 @@ enum { NAMES_MAX = 1 << 20, LIST_STEP = 1024, FOLLOW_STEP = 4096 };
 struct states_work {
     struct tt_map *by_resource; /* values are owned maps of names */
     uint64_t revision;          /* changes are processed up to here */
-    struct tt_buf listed;       /* next key to list; "": listing is complete */
-    bool is_new;                /* the index must be rebuilt */
-    bool is_short;              /* a name was dropped */
+    struct tt_buf list_key;       /* next key to list; "": listing is complete */
+    bool needs_relist;                /* the index must be rebuilt */
+    bool has_overflowed;              /* a name was dropped */
 };
 
 static void free_names(void *names)
@@ -26,8 +26,8 @@ struct states_work *states_work_new(void)
 {
     struct states_work *work = TT_NEW(struct states_work);
     work->by_resource = tt_map_new(NAMES_MAX, free_names);
-    work->is_new = true;
-    tt_buf_init(&work->listed, 2048);
+    work->needs_relist = true;
+    tt_buf_init(&work->list_key, 2048);
     return work;
 }
 
@@ -35,7 +35,7 @@ void states_work_free(struct states_work *work)
 {
     if (work != NULL) {
         tt_map_free(work->by_resource);
-        tt_buf_fini(&work->listed);
+        tt_buf_fini(&work->list_key);
         tt_free(work);
     }
 }
@@ -47,12 +47,12 @@ static void add(struct states_work *work, struct tt_str term, struct tt_str name
         names = tt_map_new(NAMES_MAX, NULL);
         if (tt_map_set(work->by_resource, term, names, NULL) != TT_OK) {
             tt_map_free(names);
-            work->is_short = true;
+            work->has_overflowed = true;
             return;
         }
     }
     if (tt_map_set(names, name, names, NULL) != TT_OK) { /* only the key matters */
-        work->is_short = true;
+        work->has_overflowed = true;
     }
 }
 
@@ -65,7 +65,7 @@ static void drop(struct states_work *work, struct tt_str term, struct tt_str nam
 }
 
 /* Adds a Task to the index or removes it. For a deleted Task, item is its last state. */
-static void look_at(struct states_work *work, const struct tt_item *item, bool is_gone,
+static void index_task(struct states_work *work, const struct tt_item *item, bool is_deleted,
                     struct tt_arena *scratch)
 {
     struct tt_str name = tt_str_skip(item->key, sizeof TASKS - 1), ns;
@@ -81,7 +81,7 @@ static void look_at(struct states_work *work, const struct tt_item *item, bool i
     if (term == NULL) {
         return;
     }
-    if (is_gone || tt_json_get_str(task, "status.phase").len > 0) {
+    if (is_deleted || tt_json_get_str(task, "status.phase").len > 0) {
         drop(work, tt_str_c(term), name);
     } else {
         add(work, tt_str_c(term), name);
@@ -93,9 +93,9 @@ static void begin_listing(struct states_work *work, const struct tt_version *ver
     tt_map_free(work->by_resource);
     work->by_resource = tt_map_new(NAMES_MAX, free_names);
     work->revision = tt_version_revision(version);
-    work->is_new = work->is_short = false;
-    tt_buf_reset(&work->listed);
-    tt_buf_c(&work->listed, TASKS);
+    work->needs_relist = work->has_overflowed = false;
+    tt_buf_reset(&work->list_key);
+    tt_buf_c(&work->list_key, TASKS);
 }
 
 static void list_step(struct states_work *work, struct tt_version *version,
@@ -103,18 +103,18 @@ static void list_step(struct states_work *work, struct tt_version *version,
 {
     TT_AUTO(tt_scan) scan = NULL;
     const struct tt_item *item = NULL;
-    if (tt_scan_new(version, tt_buf_view(&work->listed), TT_STR("o/workflow.tutti.dev/tasks0"), 0,
+    if (tt_scan_new(version, tt_buf_view(&work->list_key), TT_STR("o/workflow.tutti.dev/tasks0"), 0,
                     &scan, NULL) != TT_OK) {
         return;
     }
     for (size_t i = 0; i < LIST_STEP && (item = tt_scan_next(scan)) != NULL; i++) {
-        look_at(work, item, false, scratch);
-        tt_buf_reset(&work->listed);
-        tt_buf_str(&work->listed, item->key);
-        tt_buf_char(&work->listed, '\0'); /* the smallest following key */
+        index_task(work, item, false, scratch);
+        tt_buf_reset(&work->list_key);
+        tt_buf_str(&work->list_key, item->key);
+        tt_buf_char(&work->list_key, '\0'); /* the smallest following key */
     }
     if (item == NULL) {
-        tt_buf_reset(&work->listed);
+        tt_buf_reset(&work->list_key);
     }
 }
 
@@ -130,30 +130,30 @@ static bool follow_step(struct states_work *work, struct tt_version *version,
         }
         const struct tt_item *item = change.item != NULL ? change.item : change.prev;
         if (tt_str_starts(item->key, TT_STR(TASKS))) {
-            look_at(work, item, change.item == NULL, scratch);
+            index_task(work, item, change.item == NULL, scratch);
         }
         work->revision = change.revision;
     }
     return false;
 }
 
-bool states_work_follow(struct states_work *work, struct tt_version *version,
+bool states_work_sync(struct states_work *work, struct tt_version *version,
                         struct tt_arena *scratch)
 {
     struct tt_history_cursor cursor;
     bool is_behind = false;
-    if (!work->is_new && tt_version_revision(version) < work->revision) {
+    if (!work->needs_relist && tt_version_revision(version) < work->revision) {
         return true; /* the index is already ahead of this version */
     }
-    if (work->is_new || tt_history_seek(version, work->revision, &cursor, NULL) != TT_OK) {
+    if (work->needs_relist || tt_history_seek(version, work->revision, &cursor, NULL) != TT_OK) {
         begin_listing(work, version);
     } else {
         is_behind = !follow_step(work, version, &cursor, scratch);
     }
-    if (work->listed.len > 0) {
+    if (work->list_key.len > 0) {
         list_step(work, version, scratch);
     }
-    return work->listed.len == 0 && !is_behind;
+    return work->list_key.len == 0 && !is_behind;
 }
 
 struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struct tt_str resource,
@@ -171,6 +171,6 @@ struct tt_str states_work_find(struct states_work *work, struct tt_str ns, struc
         found = name;
         choices--;
     }
-    work->is_new = work->is_new || (found.len == 0 && work->is_short);
+    work->needs_relist = work->needs_relist || (found.len == 0 && work->has_overflowed);
     return found;
 }

@@ -24,7 +24,7 @@ enum {
     BOOKMARK_MS = 1000,
     BOOKMARK_SELDOM_MS = 10000, /* sparse interval, after MANY_CHANGES */
     BOOKMARK_RARE_MS = 60000,   /* sparse interval otherwise */
-    MUCH = 1000,                /* fewer changes are cheap to skip on resume */
+    MANY_CHANGES = 1000,                /* fewer changes are cheap to skip on resume */
 };
 enum watch_state { STATE_NEW, STATE_LISTING, STATE_CATCHING, STATE_LIVE, STATE_DEAD };
 
@@ -41,7 +41,7 @@ struct tt_watch {
     struct tt_list in_bucket;      /* in bucket->watches */
     struct tt_list in_all;         /* in the `all` or `dead` list */
     struct tt_list in_work;        /* in the `work` list; unlinked if not runnable */
-    struct tt_watch_hub *hub;      /* owner */
+    struct tt_broadcaster *broadcaster;      /* owner */
     struct bucket *bucket;         /* set by join */
     enum watch_state state;        /* NEW until run; DEAD until freed */
     struct tt_kinds *kinds;        /* a reference; keeps kind alive */
@@ -57,12 +57,12 @@ struct tt_watch {
     uint64_t blocked_ms;  /* when the sink became full; valid if blocked */
     uint64_t deadline_ms; /* 0: none */
     uint64_t bookmark_ms; /* when the next bookmark is due */
-    uint64_t told;        /* newest revision sent; the client resumes there */
-    uint64_t told_ms;     /* when the last bookmark was sent */
+    uint64_t resume_revision;        /* newest revision sent; the client resumes there */
+    uint64_t last_bookmark_ms;     /* when the last bookmark was sent */
     /* initial_end: the initial-events-end bookmark is still due. */
-    bool blocked, bookmarks, is_of_many, initial_end;
+    bool blocked, bookmarks, sparse_bookmarks, initial_end;
 };
-struct tt_watch_hub {
+struct tt_broadcaster {
     struct tt_store *store;       /* borrowed; read when catching up */
     const struct tt_clock *clock; /* borrowed; times stalls and bookmarks */
     struct tt_map *buckets;       /* scope -> struct bucket */
@@ -86,25 +86,25 @@ static void free_client(void *value)
     tt_free(value);
 }
 
-struct tt_watch_hub *tt_watch_hub_new(struct tt_store *store, const struct tt_sealer *sealer,
+struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
                                       const struct tt_clock *clock, uint32_t watches_per_client_max)
 {
-    struct tt_watch_hub *hub = TT_NEW(struct tt_watch_hub);
-    hub->store = store;
-    hub->clock = clock;
-    hub->buckets = tt_map_new(BUCKETS_MAX, NULL);
-    hub->clients = tt_map_new(CLIENTS_MAX, free_client);
-    tt_list_init(&hub->all);
-    tt_list_init(&hub->work);
-    tt_list_init(&hub->dead);
-    tt_buf_init(&hub->scope, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    watch_context_init(&hub->shared, sealer, clock);
-    watch_context_init(&hub->private, sealer, clock);
-    hub->per_client_max = watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT;
+    struct tt_broadcaster *broadcaster = TT_NEW(struct tt_broadcaster);
+    broadcaster->store = store;
+    broadcaster->clock = clock;
+    broadcaster->buckets = tt_map_new(BUCKETS_MAX, NULL);
+    broadcaster->clients = tt_map_new(CLIENTS_MAX, free_client);
+    tt_list_init(&broadcaster->all);
+    tt_list_init(&broadcaster->work);
+    tt_list_init(&broadcaster->dead);
+    tt_buf_init(&broadcaster->scope, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    watch_context_init(&broadcaster->shared, sealer, clock);
+    watch_context_init(&broadcaster->private, sealer, clock);
+    broadcaster->per_client_max = watches_per_client_max ? watches_per_client_max : WATCHES_PER_CLIENT;
     struct tt_version *version = tt_store_version(store);
-    hub->revision = tt_version_revision(version);
+    broadcaster->revision = tt_version_revision(version);
     tt_version_unref(version);
-    return hub;
+    return broadcaster;
 }
 
 static void bucket_leave(struct tt_watch *watch)
@@ -112,8 +112,8 @@ static void bucket_leave(struct tt_watch *watch)
     struct bucket *bucket = watch->bucket;
     tt_list_remove(&watch->in_bucket);
     if (--bucket->count == 0) {
-        watch->hub->node_buckets -= bucket->keys.len < bucket->scope.len ? 1 : 0;
-        (void)tt_map_remove(watch->hub->buckets, bucket->scope); /* known to exist */
+        watch->broadcaster->node_buckets -= bucket->keys.len < bucket->scope.len ? 1 : 0;
+        (void)tt_map_remove(watch->broadcaster->buckets, bucket->scope); /* known to exist */
         tt_free(bucket);
     }
     watch->bucket = NULL;
@@ -122,10 +122,10 @@ static void bucket_leave(struct tt_watch *watch)
 static void client_leave(struct tt_watch *watch)
 {
     struct tt_str name = tt_str_c(watch->client);
-    struct client *client = tt_map_get(watch->hub->clients, name);
+    struct client *client = tt_map_get(watch->broadcaster->clients, name);
     TT_ASSERT(client != NULL && client->count > 0);
     if (--client->count == 0) {
-        (void)tt_map_remove(watch->hub->clients, name); /* known to exist */
+        (void)tt_map_remove(watch->broadcaster->clients, name); /* known to exist */
     }
 }
 
@@ -143,19 +143,19 @@ static void watch_free(struct tt_watch *watch)
 
 static void watch_kill(struct tt_watch *watch)
 {
-    struct tt_watch_hub *hub = watch->hub;
+    struct tt_broadcaster *broadcaster = watch->broadcaster;
     TT_ASSERT(watch->state != STATE_DEAD);
     watch->state = STATE_DEAD;
     tt_list_remove(&watch->in_all);
     tt_list_remove(&watch->in_work);
-    tt_list_push_back(&hub->dead, &watch->in_all);
-    hub->count--;
+    tt_list_push_back(&broadcaster->dead, &watch->in_all);
+    broadcaster->count--;
 }
 
-static void sweep(struct tt_watch_hub *hub)
+static void sweep(struct tt_broadcaster *broadcaster)
 {
-    while (hub->walking == 0 && !tt_list_empty(&hub->dead)) {
-        watch_free(TT_CONTAINER_OF(hub->dead.next, struct tt_watch, in_all));
+    while (broadcaster->walking == 0 && !tt_list_empty(&broadcaster->dead)) {
+        watch_free(TT_CONTAINER_OF(broadcaster->dead.next, struct tt_watch, in_all));
     }
 }
 
@@ -167,35 +167,35 @@ static void watch_end(struct tt_watch *watch)
     ended(ctx);
 }
 
-void tt_watch_hub_close(struct tt_watch_hub *hub)
+void tt_broadcaster_close(struct tt_broadcaster *broadcaster)
 {
-    while (!tt_list_empty(&hub->all)) {
-        watch_end(TT_CONTAINER_OF(hub->all.next, struct tt_watch, in_all));
+    while (!tt_list_empty(&broadcaster->all)) {
+        watch_end(TT_CONTAINER_OF(broadcaster->all.next, struct tt_watch, in_all));
     }
-    sweep(hub);
+    sweep(broadcaster);
 }
 
-void tt_watch_hub_free(struct tt_watch_hub *hub)
+void tt_broadcaster_free(struct tt_broadcaster *broadcaster)
 {
-    if (!hub) {
+    if (!broadcaster) {
         return;
     }
-    TT_ASSERT(hub->walking == 0);
-    while (!tt_list_empty(&hub->all)) {
-        watch_kill(TT_CONTAINER_OF(hub->all.next, struct tt_watch, in_all));
+    TT_ASSERT(broadcaster->walking == 0);
+    while (!tt_list_empty(&broadcaster->all)) {
+        watch_kill(TT_CONTAINER_OF(broadcaster->all.next, struct tt_watch, in_all));
     }
-    sweep(hub);
-    watch_context_fini(&hub->shared);
-    watch_context_fini(&hub->private);
-    tt_buf_fini(&hub->scope);
-    tt_map_free(hub->buckets);
-    tt_map_free(hub->clients);
-    tt_free(hub);
+    sweep(broadcaster);
+    watch_context_fini(&broadcaster->shared);
+    watch_context_fini(&broadcaster->private);
+    tt_buf_fini(&broadcaster->scope);
+    tt_map_free(broadcaster->buckets);
+    tt_map_free(broadcaster->clients);
+    tt_free(broadcaster);
 }
 
-size_t tt_watch_hub_count(const struct tt_watch_hub *hub)
+size_t tt_broadcaster_count(const struct tt_broadcaster *broadcaster)
 {
-    return hub->count;
+    return broadcaster->count;
 }
 
 /* ---- sending ---- */
@@ -222,13 +222,13 @@ static void block(struct tt_watch *watch)
 {
     if (!watch->blocked) {
         watch->blocked = true;
-        watch->blocked_ms = tt_clock_ms(watch->hub->clock);
+        watch->blocked_ms = tt_clock_ms(watch->broadcaster->clock);
     }
     tt_list_remove(&watch->in_work);
 }
 
 /* Sends the current change to a watch. Returns 0 if it was sent or filtered out. */
-static int show_change(struct tt_watch *watch, struct watch_context *context)
+static int send_change(struct tt_watch *watch, struct watch_context *context)
 {
     enum watch_event event = watch_context_event(context, &watch->filter);
     if (event == WATCH_NONE) {
@@ -241,7 +241,7 @@ static int show_change(struct tt_watch *watch, struct watch_context *context)
     int r = send_line(watch, line, false);
     if (r == TT_OK) {
         watch->form.columns = false;
-        watch->told = context->revision;
+        watch->resume_revision = context->revision;
     }
     return r;
 }
@@ -249,7 +249,7 @@ static int show_change(struct tt_watch *watch, struct watch_context *context)
 static void make_runnable(struct tt_watch *watch)
 {
     if (watch->in_work.next == &watch->in_work) {
-        tt_list_push_back(&watch->hub->work, &watch->in_work);
+        tt_list_push_back(&watch->broadcaster->work, &watch->in_work);
     }
 }
 
@@ -267,13 +267,13 @@ static int seek_after(const struct tt_version *version, uint64_t revision,
 
 /* ---- live ---- */
 
-static void feed_bucket(struct tt_watch_hub *hub, struct tt_str scope)
+static void feed_bucket(struct tt_broadcaster *broadcaster, struct tt_str scope)
 {
-    struct bucket *bucket = tt_map_get(hub->buckets, scope);
+    struct bucket *bucket = tt_map_get(broadcaster->buckets, scope);
     if (!bucket) {
         return;
     }
-    uint64_t revision = hub->shared.revision;
+    uint64_t revision = broadcaster->shared.revision;
     struct tt_list *next;
     for (struct tt_list *node = bucket->watches.next; node != &bucket->watches; node = next) {
         next = node->next;
@@ -281,7 +281,7 @@ static void feed_bucket(struct tt_watch_hub *hub, struct tt_str scope)
         if (watch->state != STATE_LIVE || revision <= watch->sent) {
             continue;
         }
-        if (show_change(watch, &hub->shared)) {
+        if (send_change(watch, &broadcaster->shared)) {
             watch->state = STATE_CATCHING;
             watch->sent = revision - 1;
             block(watch);
@@ -300,78 +300,78 @@ static void node_scope(struct tt_buf *scope, struct tt_str node)
 }
 
 /* Feeds the buckets of the pod's current and previous node, which rarely differ. */
-static void feed_nodes(struct tt_watch_hub *hub, struct tt_str pods)
+static void feed_nodes(struct tt_broadcaster *broadcaster, struct tt_str pods)
 {
-    struct tt_str now = watch_context_node(&hub->shared);
-    struct tt_str before = watch_context_node_before(&hub->shared);
+    struct tt_str now = watch_context_node(&broadcaster->shared);
+    struct tt_str before = watch_context_node_before(&broadcaster->shared);
     const struct tt_str nodes[] = {now, tt_str_eq(now, before) ? TT_STR("") : before};
     for (size_t i = 0; i < sizeof nodes / sizeof nodes[0]; i++) {
-        tt_buf_reset(&hub->scope);
-        tt_buf_str(&hub->scope, pods);
-        node_scope(&hub->scope, nodes[i]);
-        if (nodes[i].len > 0 && tt_buf_ok(&hub->scope)) {
-            feed_bucket(hub, tt_buf_view(&hub->scope));
+        tt_buf_reset(&broadcaster->scope);
+        tt_buf_str(&broadcaster->scope, pods);
+        node_scope(&broadcaster->scope, nodes[i]);
+        if (nodes[i].len > 0 && tt_buf_ok(&broadcaster->scope)) {
+            feed_bucket(broadcaster, tt_buf_view(&broadcaster->scope));
         }
     }
 }
 
-static void feed(struct tt_watch_hub *hub, const struct tt_change *change)
+static void feed(struct tt_broadcaster *broadcaster, const struct tt_change *change)
 {
     struct tt_str key = change->item ? change->item->key : change->prev->key;
     struct tt_object_ref ref;
     if (!tt_key_parse(key, &ref)) {
         return;
     }
-    watch_context_set(&hub->shared, change);
+    watch_context_set(&broadcaster->shared, change);
     size_t name_at = key.len - ref.name.len;
     size_t resource_end = name_at - ref.ns.len - 1;
-    feed_bucket(hub, tt_str_head(key, resource_end));
+    feed_bucket(broadcaster, tt_str_head(key, resource_end));
     if (ref.ns.len > 0) {
-        feed_bucket(hub, tt_str_head(key, name_at));
+        feed_bucket(broadcaster, tt_str_head(key, name_at));
     }
-    feed_bucket(hub, key);
-    if (hub->node_buckets > 0 && tt_str_eq(ref.resource, TT_STR("pods"))) {
-        feed_nodes(hub, tt_str_head(key, resource_end));
+    feed_bucket(broadcaster, key);
+    if (broadcaster->node_buckets > 0 && tt_str_eq(ref.resource, TT_STR("pods"))) {
+        feed_nodes(broadcaster, tt_str_head(key, resource_end));
     }
 }
 
 /* Returns all live watches to catching after history was truncated past the broadcaster's revision
  * (a snapshot was installed). */
-static void all_catch_up(struct tt_watch_hub *hub)
+static void all_catch_up(struct tt_broadcaster *broadcaster)
 {
-    for (struct tt_list *node = hub->all.next; node != &hub->all; node = node->next) {
+    for (struct tt_list *node = broadcaster->all.next; node != &broadcaster->all; node = node->next) {
         struct tt_watch *watch = TT_CONTAINER_OF(node, struct tt_watch, in_all);
         if (watch->state == STATE_LIVE) {
             watch->state = STATE_CATCHING;
-            watch->sent = watch->sent > hub->revision ? watch->sent : hub->revision;
+            watch->sent = watch->sent > broadcaster->revision ? watch->sent : broadcaster->revision;
             make_runnable(watch);
         }
     }
 }
 
-void tt_watch_hub_publish(struct tt_watch_hub *hub, struct tt_version *version)
+void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_version *version)
 {
     uint64_t revision = tt_version_revision(version);
-    if (revision <= hub->revision) {
+    if (revision <= broadcaster->revision) {
         return;
     }
-    hub->walking++;
+    broadcaster->walking++;
     struct tt_history_cursor cursor;
-    if (hub->count == 0) {
+    if (broadcaster->count == 0) {
         /* no watches */
-    } else if (seek_after(version, hub->revision, &cursor, NULL)) {
-        all_catch_up(hub);
+    } else if (seek_after(version, broadcaster->revision, &cursor, NULL)) {
+        all_catch_up(broadcaster);
     } else {
         struct tt_change change;
         while (tt_history_next(version, &cursor, &change)) {
-            feed(hub, &change);
+            feed(broadcaster, &change);
         }
-        watch_context_clear(&hub->shared);
+        watch_context_clear(&broadcaster->shared);
     }
-    hub->revision = revision;
-    hub->compacted = tt_version_compacted(version);
-    hub->walking--;
-    sweep(hub);
+    broadcaster->revision = revision;
+    broadcaster->compacted = tt_version_compacted(version);
+    broadcaster->walking--;
+    sweep(broadcaster);
 }
 
 /* ---- catching up ---- */
@@ -392,7 +392,7 @@ static void go_live(struct tt_watch *watch)
 /* Catches up by one bounded step. The watch stays on the work list while changes remain. */
 static void step_catching(struct tt_watch *watch, struct tt_version *version)
 {
-    struct tt_watch_hub *hub = watch->hub;
+    struct tt_broadcaster *broadcaster = watch->broadcaster;
     struct tt_str scope = watch->bucket->keys;
     bool exact = !tt_str_ends(scope, TT_STR("/"));
     struct tt_history_cursor cursor;
@@ -405,7 +405,7 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
         if (!tt_history_next(version, &cursor, &change)) {
             /* The store is empty while a snapshot is being installed, so never move backwards. */
             watch->sent = tt_u64_max(watch->sent, tt_version_revision(version));
-            if (watch->sent >= hub->revision) {
+            if (watch->sent >= broadcaster->revision) {
                 go_live(watch);
             }
             return;
@@ -414,8 +414,8 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
         if (!tt_str_starts(key, scope) || (exact && key.len != scope.len)) {
             continue;
         }
-        watch_context_set(&hub->private, &change);
-        if (show_change(watch, &hub->private)) {
+        watch_context_set(&broadcaster->private, &change);
+        if (send_change(watch, &broadcaster->private)) {
             watch->sent = change.revision - 1;
             block(watch);
             return;
@@ -445,7 +445,7 @@ static void finish_listing(struct tt_watch *watch)
 
 static void step_listing(struct tt_watch *watch)
 {
-    struct tt_watch_hub *hub = watch->hub;
+    struct tt_broadcaster *broadcaster = watch->broadcaster;
     for (unsigned i = 0; i < STEP_CHANGES / 16; i++) {
         const struct tt_item *item = watch->pending ? watch->pending : tt_scan_next(watch->scan);
         watch->pending = NULL;
@@ -454,8 +454,8 @@ static void step_listing(struct tt_watch *watch)
             return;
         }
         struct tt_change change = {.revision = item->mod_revision, .item = item};
-        watch_context_set(&hub->private, &change);
-        if (show_change(watch, &hub->private)) {
+        watch_context_set(&broadcaster->private, &change);
+        if (send_change(watch, &broadcaster->private)) {
             watch->pending = item;
             block(watch);
             return;
@@ -473,28 +473,28 @@ static void step(struct tt_watch *watch, struct tt_version *version)
     }
 }
 
-bool tt_watch_hub_has_work(const struct tt_watch_hub *hub)
+bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster)
 {
-    return !tt_list_empty(&hub->work);
+    return !tt_list_empty(&broadcaster->work);
 }
 
-bool tt_watch_hub_work(struct tt_watch_hub *hub)
+bool tt_broadcaster_work(struct tt_broadcaster *broadcaster)
 {
-    if (tt_list_empty(&hub->work)) {
+    if (tt_list_empty(&broadcaster->work)) {
         return false;
     }
-    struct tt_version *version = tt_store_version(hub->store);
-    hub->walking++;
-    for (unsigned i = 0; i < STEPS_PER_WORK && !tt_list_empty(&hub->work); i++) {
-        struct tt_list *node = tt_list_pop_front(&hub->work);
-        tt_list_push_back(&hub->work, node); /* round robin */
+    struct tt_version *version = tt_store_version(broadcaster->store);
+    broadcaster->walking++;
+    for (unsigned i = 0; i < STEPS_PER_WORK && !tt_list_empty(&broadcaster->work); i++) {
+        struct tt_list *node = tt_list_pop_front(&broadcaster->work);
+        tt_list_push_back(&broadcaster->work, node); /* round robin */
         step(TT_CONTAINER_OF(node, struct tt_watch, in_work), version);
     }
-    watch_context_clear(&hub->private);
-    hub->walking--;
+    watch_context_clear(&broadcaster->private);
+    broadcaster->walking--;
     tt_version_unref(version);
-    sweep(hub);
-    return tt_watch_hub_has_work(hub);
+    sweep(broadcaster);
+    return tt_broadcaster_has_work(broadcaster);
 }
 
 /* ---- watch lifecycle ---- */
@@ -515,7 +515,7 @@ static struct watch_filter filter_of(const struct tt_watch_config *config)
 
 /* Builds the narrowest scope that contains everything the watch can see. A selector implied by the
  * scope is dropped, so large objects are not parsed just for their name. */
-static int make_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *scope,
+static int build_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *scope,
                       struct tt_err *err)
 {
     const struct tt_kind *kind = tt_kind_stored(watch->kind);
@@ -542,8 +542,8 @@ static int make_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *s
 
 static int bucket_join(struct tt_watch *watch, struct tt_str scope, struct tt_err *err)
 {
-    struct tt_watch_hub *hub = watch->hub;
-    struct bucket *bucket = tt_map_get(hub->buckets, scope);
+    struct tt_broadcaster *broadcaster = watch->broadcaster;
+    struct bucket *bucket = tt_map_get(broadcaster->buckets, scope);
     if (!bucket) {
         bucket = tt_xmalloc(sizeof *bucket + scope.len);
         char *text = (char *)(bucket + 1);
@@ -553,12 +553,12 @@ static int bucket_join(struct tt_watch *watch, struct tt_str scope, struct tt_er
         bucket->keys = end >= 0 ? tt_str_head(bucket->scope, (size_t)end) : bucket->scope;
         bucket->count = 0;
         tt_list_init(&bucket->watches);
-        int r = tt_map_set(hub->buckets, bucket->scope, bucket, err);
+        int r = tt_map_set(broadcaster->buckets, bucket->scope, bucket, err);
         if (r) {
             tt_free(bucket);
             return r;
         }
-        hub->node_buckets += end >= 0 ? 1 : 0;
+        broadcaster->node_buckets += end >= 0 ? 1 : 0;
     }
     bucket->count++;
     tt_list_push_back(&bucket->watches, &watch->in_bucket);
@@ -568,14 +568,14 @@ static int bucket_join(struct tt_watch *watch, struct tt_str scope, struct tt_er
 
 static int client_join(struct tt_watch *watch, struct tt_str name, struct tt_err *err)
 {
-    struct tt_watch_hub *hub = watch->hub;
-    struct client *client = tt_map_get(hub->clients, name);
-    if (client && client->count >= hub->per_client_max) {
+    struct tt_broadcaster *broadcaster = watch->broadcaster;
+    struct client *client = tt_map_get(broadcaster->clients, name);
+    if (client && client->count >= broadcaster->per_client_max) {
         return TT_FAIL(err, TT_EBUSY, "too many watches: this client already has %u open", client->count);
     }
     if (!client) {
         client = TT_NEW(struct client);
-        int r = tt_map_set(hub->clients, name, client, err);
+        int r = tt_map_set(broadcaster->clients, name, client, err);
         if (r) {
             tt_free(client);
             return r;
@@ -586,11 +586,11 @@ static int client_join(struct tt_watch *watch, struct tt_str name, struct tt_err
     return TT_OK;
 }
 
-static int position(struct tt_watch *watch, const struct tt_watch_config *config,
+static int seek_start(struct tt_watch *watch, const struct tt_watch_config *config,
                     struct tt_err *err)
 {
     if (config->start == TT_WATCH_RESUME) {
-        struct tt_version *version = tt_store_version(watch->hub->store);
+        struct tt_version *version = tt_store_version(watch->broadcaster->store);
         struct tt_history_cursor cursor;
         watch->sent = config->revision;
         int r = seek_after(version, config->revision, &cursor, err);
@@ -628,23 +628,23 @@ static int join(struct tt_watch *watch, const struct tt_watch_config *config, st
 {
     TT_AUTO_BUF struct tt_buf scope;
     tt_buf_init(&scope, TT_OBJECT_KEY_SIZE_MAX);
-    int r = make_scope(watch, config->ns, &scope, err);
+    int r = build_scope(watch, config->ns, &scope, err);
     if (r == TT_OK) {
         r = client_join(watch, config->client, err);
     }
     if (r == TT_OK) {
         r = bucket_join(watch, tt_buf_view(&scope), err);
     }
-    return r ? r : position(watch, config, err);
+    return r ? r : seek_start(watch, config, err);
 }
 
-int tt_watch_start(struct tt_watch_hub *hub, const struct tt_watch_config *config,
+int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_config *config,
                    struct tt_watch **ret_watch, struct tt_err *err)
 {
     TT_ASSERT(config->sink.write && config->sink.ended);
     TT_ASSERT(config->start == TT_WATCH_RESUME || config->version);
     struct tt_watch *watch = TT_NEW(struct tt_watch);
-    watch->hub = hub;
+    watch->broadcaster = broadcaster;
     watch->kinds = tt_kinds_ref(config->kinds);
     watch->kind = config->kind;
     watch->form = (struct watch_form){.kind = config->kind,
@@ -654,12 +654,12 @@ int tt_watch_start(struct tt_watch_hub *hub, const struct tt_watch_config *confi
     watch->filter = filter_of(config);
     watch->sink = config->sink;
     watch->bookmarks = config->bookmarks;
-    watch->is_of_many = config->is_of_many;
-    watch->told = config->start == TT_WATCH_RESUME ? config->revision : 0;
+    watch->sparse_bookmarks = config->sparse_bookmarks;
+    watch->resume_revision = config->start == TT_WATCH_RESUME ? config->revision : 0;
     watch->initial_end = config->initial_end_bookmark;
     watch->deadline_ms = config->deadline_ms;
-    watch->told_ms = tt_clock_ms(hub->clock);
-    watch->bookmark_ms = watch->told_ms + BOOKMARK_MS;
+    watch->last_bookmark_ms = tt_clock_ms(broadcaster->clock);
+    watch->bookmark_ms = watch->last_bookmark_ms + BOOKMARK_MS;
     tt_list_init(&watch->in_all);
     tt_list_init(&watch->in_work);
     tt_list_init(&watch->in_bucket);
@@ -668,8 +668,8 @@ int tt_watch_start(struct tt_watch_hub *hub, const struct tt_watch_config *confi
         watch_discard(watch);
         return r;
     }
-    tt_list_push_back(&hub->all, &watch->in_all);
-    hub->count++;
+    tt_list_push_back(&broadcaster->all, &watch->in_all);
+    broadcaster->count++;
     *ret_watch = watch;
     return TT_OK;
 }
@@ -692,26 +692,26 @@ void tt_watch_drained(struct tt_watch *watch)
 
 void tt_watch_cancel(struct tt_watch *watch)
 {
-    struct tt_watch_hub *hub = watch->hub;
+    struct tt_broadcaster *broadcaster = watch->broadcaster;
     if (watch->state != STATE_DEAD) {
         watch_kill(watch);
     }
-    sweep(hub);
+    sweep(broadcaster);
 }
 
 /* ---- timers ---- */
 
-static uint64_t seen(const struct tt_watch *watch)
+static uint64_t delivered_revision(const struct tt_watch *watch)
 {
-    uint64_t hub = watch->hub->revision;
-    return watch->state == STATE_LIVE && hub > watch->sent ? hub : watch->sent;
+    uint64_t published = watch->broadcaster->revision;
+    return watch->state == STATE_LIVE && published > watch->sent ? published : watch->sent;
 }
 
 static void send_bookmark(struct tt_watch *watch, bool last)
 {
-    struct tt_bytes *line = watch_line_bookmark(watch->kind, watch->form.form, seen(watch), false);
+    struct tt_bytes *line = watch_line_bookmark(watch->kind, watch->form.form, delivered_revision(watch), false);
     if (send_line(watch, line, last) == TT_OK) { /* on failure, the next bookmark supersedes it */
-        watch->told = seen(watch);
+        watch->resume_revision = delivered_revision(watch);
     }
 }
 
@@ -720,11 +720,11 @@ static void send_bookmark(struct tt_watch *watch, bool last)
  * same time. */
 static bool is_bookmark_due(const struct tt_watch *watch, uint64_t now_ms)
 {
-    const struct tt_watch_hub *hub = watch->hub;
-    uint64_t pause_ms = hub->revision > watch->told + MUCH ? BOOKMARK_SELDOM_MS : BOOKMARK_RARE_MS;
-    return !watch->is_of_many || now_ms - watch->told_ms >= pause_ms ||
-           watch->told <= hub->compacted ||
-           hub->revision - watch->told > watch->told - hub->compacted;
+    const struct tt_broadcaster *broadcaster = watch->broadcaster;
+    uint64_t interval_ms = broadcaster->revision > watch->resume_revision + MANY_CHANGES ? BOOKMARK_SELDOM_MS : BOOKMARK_RARE_MS;
+    return !watch->sparse_bookmarks || now_ms - watch->last_bookmark_ms >= interval_ms ||
+           watch->resume_revision <= broadcaster->compacted ||
+           broadcaster->revision - watch->resume_revision > watch->resume_revision - broadcaster->compacted;
 }
 
 static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
@@ -743,20 +743,20 @@ static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
     if (watch->bookmarks && watch->state == STATE_LIVE && now_ms >= watch->bookmark_ms) {
         watch->bookmark_ms = now_ms + BOOKMARK_MS;
         if (is_bookmark_due(watch, now_ms)) {
-            watch->told_ms = now_ms;
+            watch->last_bookmark_ms = now_ms;
             send_bookmark(watch, false);
         }
     }
 }
 
-void tt_watch_hub_tick(struct tt_watch_hub *hub, uint64_t now_ms)
+void tt_broadcaster_tick(struct tt_broadcaster *broadcaster, uint64_t now_ms)
 {
-    hub->walking++;
+    broadcaster->walking++;
     struct tt_list *next;
-    for (struct tt_list *node = hub->all.next; node != &hub->all; node = next) {
+    for (struct tt_list *node = broadcaster->all.next; node != &broadcaster->all; node = next) {
         next = node->next;
         tick_watch(TT_CONTAINER_OF(node, struct tt_watch, in_all), now_ms);
     }
-    hub->walking--;
-    sweep(hub);
+    broadcaster->walking--;
+    sweep(broadcaster);
 }

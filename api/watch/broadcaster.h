@@ -23,7 +23,7 @@
 #include "model/render/table.h"
 #include "model/schema/registry.h"
 
-struct tt_watch_hub;
+struct tt_broadcaster;
 struct tt_watch;
 
 /* The destination of a watch's events. */
@@ -55,7 +55,7 @@ struct tt_watch_config {
     struct tt_version *version;             /* for TT_WATCH_LIST_FIRST; referenced */
     bool bookmarks;                         /* send a bookmark every second */
     bool omits_status;                      /* skip status-only changes */
-    bool is_of_many;           /* send fewer bookmarks, unless compaction nears */
+    bool sparse_bookmarks;           /* send fewer bookmarks, unless compaction nears */
     bool initial_end_bookmark; /* end the list with a k8s.io/initial-events-end bookmark */
     uint64_t deadline_ms;      /* monotonic; the watch then ends cleanly */
     struct tt_str client;      /* identity, for the per-client limit */
@@ -64,14 +64,14 @@ struct tt_watch_config {
 
 /* Creates a broadcaster. The pointer arguments must outlive it, and sealer may be NULL. A
  * watches_per_client_max of 0 means 1,000. */
-struct tt_watch_hub *tt_watch_hub_new(struct tt_store *store, const struct tt_sealer *sealer,
+struct tt_broadcaster *tt_broadcaster_new(struct tt_store *store, const struct tt_sealer *sealer,
                                       const struct tt_clock *clock,
                                       uint32_t watches_per_client_max);
-void tt_watch_hub_free(struct tt_watch_hub *hub); /* call after close */
+void tt_broadcaster_free(struct tt_broadcaster *broadcaster); /* call after close */
 /* Creates a watch. Events flow after tt_watch_run, which the caller invokes once the stream has
  * begun. Returns TT_EBUSY if the client has too many watches, TT_EEXPIRED if the revision is
  * compacted, and TT_EBADREQUEST for an invalid selector. */
-int tt_watch_start(struct tt_watch_hub *hub, const struct tt_watch_config *config,
+int tt_watch_start(struct tt_broadcaster *broadcaster, const struct tt_watch_config *config,
                    struct tt_watch **ret_watch, struct tt_err *err) TT_MUST_USE;
 void tt_watch_run(struct tt_watch *watch);
 void tt_watch_drained(struct tt_watch *watch); /* the sink accepts events again */
@@ -79,12 +79,12 @@ void tt_watch_cancel(struct tt_watch *watch); /* frees the watch without calling
 
 /* Advances the watches that are listing or catching up by one bounded step each. Returns true if
  * work remains; call again soon, from the loop's idle phase. */
-bool tt_watch_hub_work(struct tt_watch_hub *hub);
-bool tt_watch_hub_has_work(const struct tt_watch_hub *hub);
-void tt_watch_hub_publish(struct tt_watch_hub *hub, struct tt_version *version);
-void tt_watch_hub_tick(struct tt_watch_hub *hub, uint64_t now_ms);
+bool tt_broadcaster_work(struct tt_broadcaster *broadcaster);
+bool tt_broadcaster_has_work(const struct tt_broadcaster *broadcaster);
+void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_version *version);
+void tt_broadcaster_tick(struct tt_broadcaster *broadcaster, uint64_t now_ms);
 /* Ends every watch at server shutdown. Clients resume on another server. */
-void tt_watch_hub_close(struct tt_watch_hub *hub);
-size_t tt_watch_hub_count(const struct tt_watch_hub *hub);
+void tt_broadcaster_close(struct tt_broadcaster *broadcaster);
+size_t tt_broadcaster_count(const struct tt_broadcaster *broadcaster);
 
 #endif

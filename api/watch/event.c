@@ -119,7 +119,7 @@ static yyjson_val *root_for(struct watch_context *context, struct watch_side *si
                             const struct tt_kind *kind)
 {
     struct tt_str text = side_text(context, side);
-    if (kind == NULL || kind->schema == NULL || !tt_versions_in(text)) {
+    if (kind == NULL || kind->schema == NULL || !tt_versions_present(text)) {
         return side_root(context, side);
     }
     tt_arena_reset(context->other);
@@ -136,8 +136,8 @@ static bool side_matches(struct watch_context *context, struct watch_side *side,
         return true;
     }
     struct tt_str node; /* fast path for an agent's pods; not for custom resources */
-    bool is_ours = filter->kind == NULL || filter->kind->schema == NULL;
-    if (!filter->labels && is_ours &&
+    bool is_builtin = filter->kind == NULL || filter->kind->schema == NULL;
+    if (!filter->labels && is_builtin &&
         tt_field_selector_only(filter->fields, "spec.nodeName", &node)) {
         return side_text(context, side).len > 0 &&
                tt_str_eq(side == &context->before ? watch_context_node_before(context)
@@ -155,15 +155,15 @@ static bool side_matches(struct watch_context *context, struct watch_side *side,
     return !filter->fields || tt_field_selector_match(filter->fields, root);
 }
 
-static bool is_of_status(struct watch_context *context)
+static bool is_status_change(struct watch_context *context)
 {
     if (!context->is_compared) {
         struct tt_str now = side_text(context, &context->now);
         struct tt_str before = side_text(context, &context->before);
         context->is_compared = true;
-        context->is_same = now.len > 0 && tt_json_find_same_but(now, before, TT_STR("status"));
+        context->is_status_only = now.len > 0 && tt_json_find_equal_except(now, before, TT_STR("status"));
     }
-    return context->is_same;
+    return context->is_status_only;
 }
 
 enum watch_event watch_context_event(struct watch_context *context,
@@ -172,7 +172,7 @@ enum watch_event watch_context_event(struct watch_context *context,
     bool now = side_matches(context, &context->now, filter);
     bool before = side_matches(context, &context->before, filter);
     if (now && before) {
-        return filter->omits_status && is_of_status(context) ? WATCH_NONE : WATCH_MODIFIED;
+        return filter->omits_status && is_status_change(context) ? WATCH_NONE : WATCH_MODIFIED;
     }
     if (now) {
         return WATCH_ADDED;
@@ -244,7 +244,7 @@ static struct tt_bytes *rendered_line(struct watch_context *context, const char 
     return buf_to_bytes(&buf);
 }
 
-static struct tt_bytes *make_line(struct watch_context *context, enum watch_event event,
+static struct tt_bytes *build_line(struct watch_context *context, enum watch_event event,
                                   const struct watch_form *form)
 {
     struct watch_side *side = event == WATCH_DELETED ? &context->before : &context->now;
@@ -272,19 +272,19 @@ struct tt_bytes *watch_context_line(struct watch_context *context, enum watch_ev
     TT_ASSERT(event > WATCH_NONE && event < WATCH_EVENT_COUNT);
     bool common =
         form->form != TT_WATCH_TABLE || (!form->columns && form->include == TT_INCLUDE_METADATA);
-    if (form->kind->home != NULL) {
-        return make_line(context, event, form); /* a storage alias cannot share the line */
+    if (form->kind->alias != NULL) {
+        return build_line(context, event, form); /* a storage alias cannot share the line */
     }
     if (!context->kind) {
         context->kind = form->kind;
     }
     bool depends_on_kind = form->form != TT_WATCH_JSON || form->kind->schema != NULL;
     if (!common || (depends_on_kind && context->kind != form->kind)) {
-        return make_line(context, event, form);
+        return build_line(context, event, form);
     }
     struct tt_bytes **line = &context->lines[event][form->form];
     if (!*line) {
-        *line = make_line(context, event, form);
+        *line = build_line(context, event, form);
     }
     return *line ? tt_bytes_ref(*line) : NULL;
 }

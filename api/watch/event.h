@@ -27,7 +27,7 @@ struct watch_context {
     const struct tt_clock *clock;   /* borrowed; for ages in tables */
     uint64_t revision;              /* revision of the change and its events */
     struct watch_side now, before;  /* text and root are computed on demand */
-    bool is_compared, is_same;      /* cached result: only the status differs */
+    bool is_compared, is_status_only;      /* cached result: only the status differs */
     struct tt_arena *other;         /* owned; holds a side converted for matching */
     const struct tt_kind *kind; /* kind of the cached lines; others encode their own */
     /* Cached lines by event and format, each holding a reference. NULL: not encoded yet. */

@@ -10,7 +10,7 @@ enum {
     SHARE_MAX = 64,             /* concurrent calls per webhook */
     BODIES_SIZE_MAX = 64 << 20, /* bytes of all in-flight requests */
     MAILBOX_MAX = 1024,
-    QUIET_MS = 1000, /* minimum interval between failure logs */
+    LOG_INTERVAL_MS = 1000, /* minimum interval between failure logs */
 };
 
 struct caller {
@@ -20,15 +20,15 @@ struct caller {
     struct tt_list running;           /* struct running, linked by link */
     size_t count;
     size_t bodies_size;               /* total bytes of request bodies */
-    size_t answers_size;              /* total bytes of responses being read */
-    uint64_t quiet_until_ms;          /* on the loop's clock */
+    size_t responses_size;              /* total bytes of responses being read */
+    uint64_t next_log_ms;          /* on the loop's clock */
     bool is_stopping;                 /* reject new calls */
 };
 struct running {
     struct tt_list link;               /* in caller->running */
     struct caller *caller;             /* borrowed */
     struct webhook_exchange *exchange; /* frees itself */
-    uint64_t asked;                    /* identifies the webhook */
+    uint64_t webhook_id;                    /* identifies the webhook */
     size_t size;                       /* bytes of the request body */
 };
 
@@ -38,19 +38,19 @@ static void deliver(struct tt_msg *msg)
     call->done(call);
 }
 
-static void give_back(struct tt_webhook_call *call)
+static void post_result(struct tt_webhook_call *call)
 {
     call->msg.run = deliver;
-    if (tt_mailbox_post_answer(call->reply, &call->msg) != TT_OK) {
+    if (tt_mailbox_post_response(call->reply, &call->msg) != TT_OK) {
         tt_webhook_call_free(call); /* the requester has stopped */
     }
 }
 
-static void tell(struct caller *caller, const struct tt_webhook_call *call)
+static void log_failure(struct caller *caller, const struct tt_webhook_call *call)
 {
     uint64_t now = tt_loop_now_ms(caller->loop);
-    if (call->code != TT_OK && call->code != TT_EBUSY && now >= caller->quiet_until_ms) {
-        caller->quiet_until_ms = now + QUIET_MS;
+    if (call->code != TT_OK && call->code != TT_EBUSY && now >= caller->next_log_ms) {
+        caller->next_log_ms = now + LOG_INTERVAL_MS;
         TT_LOG(TT_LOG_WARN, "webhook", "failed to call webhook",
                TT_F_C("why", call->message));
     }
@@ -64,15 +64,15 @@ static void ended(void *ctx, struct tt_webhook_call *call)
     caller->bodies_size -= running->size;
     tt_list_remove(&running->link);
     tt_free(running);
-    tell(caller, call);
-    give_back(call);
+    log_failure(caller, call);
+    post_result(call);
 }
 
-static size_t share_of(const struct caller *caller, uint64_t asked)
+static size_t count_calls(const struct caller *caller, uint64_t webhook_id)
 {
     size_t count = 0;
     for (const struct tt_list *at = caller->running.next; at != &caller->running; at = at->next) {
-        count += TT_CONTAINER_OF(at, struct running, link)->asked == asked;
+        count += TT_CONTAINER_OF(at, struct running, link)->webhook_id == webhook_id;
     }
     return count;
 }
@@ -83,22 +83,22 @@ static void begin(struct tt_msg *msg)
     struct caller *caller = TT_CONTAINER_OF(call->caller, struct caller, base);
     if (caller->is_stopping || caller->count == CALLS_MAX ||
         caller->bodies_size + call->body.len > BODIES_SIZE_MAX ||
-        share_of(caller, call->asked) == SHARE_MAX) {
+        count_calls(caller, call->webhook_id) == SHARE_MAX) {
         call->code = TT_EBUSY;
-        give_back(call);
+        post_result(call);
         return;
     }
     struct running *running = TT_NEW(struct running);
     running->caller = caller;
-    running->asked = call->asked;
+    running->webhook_id = call->webhook_id;
     running->size = call->body.len;
     tt_list_push_back(&caller->running, &running->link);
     caller->count++;
     caller->bodies_size += running->size;
     const struct webhook_exchange_config config = {.loop = caller->loop,
-                                                   .world = &caller->config,
+                                                   .webhooks = &caller->config,
                                                    .call = call,
-                                                   .answers_size = &caller->answers_size,
+                                                   .responses_size = &caller->responses_size,
                                                    .ended = ended,
                                                    .ctx = running};
     running->exchange = webhook_exchange_start(&config); /* ended is called later */

@@ -21,11 +21,11 @@
 
 enum {
     HEAD_MAX = 8 << 10,
-    PIECE_MAX = 64 << 10,
+    CHUNK_MAX = 64 << 10,
     HOST_SIZE = 256,
     PORT_DEFAULT = 443,
-    OUT_MAX = 2 * TT_WEBHOOK_ANSWER_SIZE_MAX, /* one encrypted request */
-    ANSWERS_SIZE_MAX = 64 << 20,              /* total of all responses being read */
+    OUT_MAX = 2 * TT_WEBHOOK_RESPONSE_SIZE_MAX, /* one encrypted request */
+    RESPONSES_SIZE_MAX = 64 << 20,              /* total of all responses being read */
     HTTP_OK = 200,
 };
 
@@ -40,7 +40,7 @@ struct webhook_exchange {
     struct tt_buf request;                 /* plaintext HTTP; may contain secrets */
     struct tt_buf out;                     /* encrypted, not yet written to the tunnel */
     struct tt_buf body;                    /* response body */
-    size_t answer_size;                    /* its share of config.responses_size */
+    size_t response_size;                    /* its share of config.responses_size */
     char host[HOST_SIZE];                  /* for certificate verification and messages */
     uint16_t port;
     unsigned open;                         /* handles that have not closed yet */
@@ -51,7 +51,7 @@ struct webhook_exchange {
 /* ---- completion ---- */
 
 /* Wipes and frees a buffer that may have held a Secret. */
-static void forget(struct tt_buf *buf)
+static void wipe(struct tt_buf *buf)
 {
     if (buf->ptr != NULL) {
         explicit_bzero(buf->ptr, buf->cap);
@@ -59,7 +59,7 @@ static void forget(struct tt_buf *buf)
     tt_buf_fini(buf);
 }
 
-static void let_go(struct webhook_exchange *exchange)
+static void release(struct webhook_exchange *exchange)
 {
     if (--exchange->open > 0) {
         return;
@@ -67,9 +67,9 @@ static void let_go(struct webhook_exchange *exchange)
     struct webhook_exchange_config config = exchange->config;
     tt_tls_pipe_free(exchange->tls);
     tt_http_response_free(exchange->response);
-    *config.answers_size -= exchange->answer_size;
-    forget(&exchange->request);
-    forget(&exchange->body);
+    *config.responses_size -= exchange->response_size;
+    wipe(&exchange->request);
+    wipe(&exchange->body);
     tt_buf_fini(&exchange->out);
     tt_free(exchange);
     config.ended(config.ctx, config.call);
@@ -77,7 +77,7 @@ static void let_go(struct webhook_exchange *exchange)
 
 static void timer_closed(struct tt_timer *timer)
 {
-    let_go(TT_CONTAINER_OF(timer, struct webhook_exchange, timer));
+    release(TT_CONTAINER_OF(timer, struct webhook_exchange, timer));
 }
 
 static void end(struct webhook_exchange *exchange, int code, const char *why)
@@ -89,7 +89,7 @@ static void end(struct webhook_exchange *exchange, int code, const char *why)
     exchange->is_ending = true;
     call->code = code;
     if (code != TT_OK) {
-        struct tt_str path = call->place.path;
+        struct tt_str path = call->endpoint.path;
         (void)snprintf(
             call->message, sizeof call->message,
             "failed to call webhook: Post \"https://%s:%u%.*s?timeout=%" PRIu32 "s\": %s",
@@ -117,19 +117,19 @@ void webhook_exchange_cancel(struct webhook_exchange *exchange)
 
 /* ---- HTTP ---- */
 
-static void answer_body(void *ctx, struct tt_str bytes)
+static void on_body(void *ctx, struct tt_str bytes)
 {
     struct webhook_exchange *exchange = ctx;
-    exchange->answer_size += bytes.len;
-    *exchange->config.answers_size += bytes.len;
-    if (*exchange->config.answers_size > ANSWERS_SIZE_MAX) {
+    exchange->response_size += bytes.len;
+    *exchange->config.responses_size += bytes.len;
+    if (*exchange->config.responses_size > RESPONSES_SIZE_MAX) {
         end(exchange, TT_ETOOLARGE, "concurrent webhook responses exceed the size limit");
     } else {
         tt_buf_str(&exchange->body, bytes);
     }
 }
 
-static void answered(struct webhook_exchange *exchange)
+static void on_response(struct webhook_exchange *exchange)
 {
     struct tt_webhook_call *call = exchange->call;
     int status = tt_http_response_status(exchange->response);
@@ -144,17 +144,17 @@ static void answered(struct webhook_exchange *exchange)
         (void)snprintf(text, sizeof text, "the webhook responded with status %d", status);
         end(exchange, TT_EPROTO, text);
     } else {
-        call->answer = tt_str(copy, exchange->body.len);
+        call->response = tt_str(copy, exchange->body.len);
         end(exchange, TT_OK, NULL);
     }
 }
 
-static void read_answer(struct webhook_exchange *exchange, struct tt_str bytes)
+static void read_response(struct webhook_exchange *exchange, struct tt_str bytes)
 {
     enum tt_http_response_state state =
         bytes.len > 0 ? tt_http_response_read(exchange->response, &bytes) : TT_HTTP_RESPONSE_MORE;
     if (state == TT_HTTP_RESPONSE_DONE) {
-        answered(exchange);
+        on_response(exchange);
     } else if (state != TT_HTTP_RESPONSE_MORE) {
         end(exchange, TT_EPROTO, "the webhook's response is not valid HTTP");
     }
@@ -164,7 +164,7 @@ static bool write_request(struct webhook_exchange *exchange)
 {
     const struct tt_webhook_call *call = exchange->call;
     struct tt_buf *buf = &exchange->request;
-    struct tt_str path = call->place.path;
+    struct tt_str path = call->endpoint.path;
     tt_buf_printf(buf, "POST %s%.*s?timeout=%" PRIu32 "s HTTP/1.1\r\n",
                   path.len > 0 && path.ptr[0] == '/' ? "" : "/", TT_STR_ARG(path),
                   call->timeout_ms / 1000);
@@ -181,26 +181,26 @@ static bool write_request(struct webhook_exchange *exchange)
 static void send_more(struct webhook_exchange *exchange)
 {
     while (exchange->out.len > 0 && !tt_http_tunnel_is_full(exchange->tunnel)) {
-        struct tt_str piece = tt_str_head(tt_buf_view(&exchange->out), PIECE_MAX);
-        if (tt_http_tunnel_write(exchange->tunnel, piece) != TT_OK) {
+        struct tt_str chunk = tt_str_head(tt_buf_view(&exchange->out), CHUNK_MAX);
+        if (tt_http_tunnel_write(exchange->tunnel, chunk) != TT_OK) {
             break; /* resumed by `writable` */
         }
-        tt_buf_consume(&exchange->out, piece.len);
+        tt_buf_consume(&exchange->out, chunk.len);
     }
 }
 
 static void advance(struct webhook_exchange *exchange, struct tt_str received)
 {
-    TT_AUTO_BUF struct tt_buf answer;
+    TT_AUTO_BUF struct tt_buf plaintext;
     struct tt_err err;
     tt_err_init(&err);
-    tt_buf_init(&answer, OUT_MAX);
-    int r = tt_tls_pipe_step(exchange->tls, received, &exchange->out, &answer, &err);
+    tt_buf_init(&plaintext, OUT_MAX);
+    int r = tt_tls_pipe_step(exchange->tls, received, &exchange->out, &plaintext, &err);
     send_more(exchange);
-    if (r != TT_OK || !tt_buf_ok(&exchange->out) || !tt_buf_ok(&answer)) {
+    if (r != TT_OK || !tt_buf_ok(&exchange->out) || !tt_buf_ok(&plaintext)) {
         end(exchange, TT_ETLS, r != TT_OK ? tt_err_cause(&err) : "the TLS buffer limit was exceeded");
     } else {
-        read_answer(exchange, tt_buf_view(&answer));
+        read_response(exchange, tt_buf_view(&plaintext));
     }
 }
 
@@ -236,10 +236,10 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
     exchange->tunnel = NULL;
     if (!exchange->is_ending && err == NULL &&
         tt_http_response_end(exchange->response) == TT_HTTP_RESPONSE_DONE) {
-        answered(exchange);
+        on_response(exchange);
     }
     end(exchange, TT_EUNAVAILABLE, err != NULL ? tt_err_cause(err) : "EOF");
-    let_go(exchange);
+    release(exchange);
 }
 
 /* ---- connecting ---- */
@@ -264,13 +264,13 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
     config->events =
         (struct tt_http_tunnel_events){tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed};
     config->ctx = exchange;
-    int r = !is_path(exchange->call->place.path)
+    int r = !is_path(exchange->call->endpoint.path)
                 ? TT_FAIL(&err, TT_EINVALID, "the path contains spaces or control characters")
             : write_request(exchange) ? TT_OK
                                       : TT_FAIL(&err, TT_ETOOLARGE, "the request is too large");
     const struct tt_tls_pipe_config tls = {.request = tt_buf_view(&exchange->request),
                                            .server_name = exchange->host,
-                                           .ca_pem = exchange->call->place.ca_pem};
+                                           .ca_pem = exchange->call->endpoint.ca_pem};
     r = r ? r : tt_tls_pipe_new(&tls, &exchange->tls, &err);
     r = r ? r : tt_http_tunnel_open(config, &exchange->tunnel, &err);
     if (r == TT_OK) {
@@ -281,36 +281,36 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
 }
 
 /* Connects through the agent of a node that runs one of the Service's pods. */
-static void go_to_service(struct webhook_exchange *exchange)
+static void connect_to_service(struct webhook_exchange *exchange)
 {
-    const struct tt_webhooks_config *world = exchange->config.world;
-    const struct tt_webhook_place *place = &exchange->call->place;
+    const struct tt_webhooks_config *webhooks = exchange->config.webhooks;
+    const struct tt_webhook_endpoint *place = &exchange->call->endpoint;
     struct tt_arena *arena = exchange->call->arena;
     char uri[TT_AGENT_HOST_SIZE];
     struct tt_pod_port target;
     struct tt_err err;
     tt_err_init(&err);
     const char *port = tt_arena_printf(arena, "%u", place->port);
-    const struct tt_pod_port_query query = {.version = tt_store_version(world->store),
+    const struct tt_pod_port_query query = {.version = tt_store_version(webhooks->store),
                                             .arena = arena,
                                             .is_service = true,
                                             .ns = place->ns,
                                             .name = place->service,
                                             .port = tt_str_c(port ? port : "0")};
     int r = tt_pod_port_find(&query, &target, &err);
-    r = r ? r : tt_agent_place_identity(world->cluster, &target.place, uri, &err);
+    r = r ? r : tt_agent_endpoint_identity(webhooks->cluster, &target.agent, uri, &err);
     const char *path = r ? NULL
                          : tt_arena_printf(arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(place->ns),
                                            TT_STR_ARG(target.pod), target.port);
     tt_version_unref(query.version); /* the results are copies */
-    if (r || path == NULL || world->client_tls == NULL) {
+    if (r || path == NULL || webhooks->client_tls == NULL) {
         end(exchange, r ? r : TT_EUNAVAILABLE,
             r ? tt_err_cause(&err) : "this server has no client certificate for agents");
         return;
     }
-    struct tt_http_tunnel_config config = {.tls = world->client_tls,
-                                           .host = target.place.host,
-                                           .port = target.place.port,
+    struct tt_http_tunnel_config config = {.tls = webhooks->client_tls,
+                                           .host = target.agent.host,
+                                           .port = target.agent.port,
                                            .server_name = uri,
                                            .method = "POST",
                                            .path = tt_str_c(path),
@@ -318,7 +318,7 @@ static void go_to_service(struct webhook_exchange *exchange)
     connect_to(exchange, &config);
 }
 
-static void go_to_address(struct webhook_exchange *exchange, const struct sockaddr *address)
+static void connect_to_address(struct webhook_exchange *exchange, const struct sockaddr *address)
 {
     char numeric[HOST_SIZE];
     if (uv_ip_name(address, numeric, sizeof numeric) != 0 || tt_address_is_metadata(address)) {
@@ -339,15 +339,15 @@ static void resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *fou
     } else if (!exchange->is_ending) {
         struct sockaddr_storage address = {0};
         memcpy(&address, found->ai_addr, found->ai_addrlen);
-        go_to_address(exchange, (const struct sockaddr *)&address);
+        connect_to_address(exchange, (const struct sockaddr *)&address);
     }
     uv_freeaddrinfo(found);
-    let_go(exchange);
+    release(exchange);
 }
 
-static void go_to_url(struct webhook_exchange *exchange)
+static void connect_to_url(struct webhook_exchange *exchange)
 {
-    struct tt_webhook_place *place = &exchange->call->place;
+    struct tt_webhook_endpoint *place = &exchange->call->endpoint;
     struct tt_str host = tt_egress_host(place->url); /* call exactly the host that is checked */
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct sockaddr_storage address;
@@ -365,13 +365,13 @@ static void go_to_url(struct webhook_exchange *exchange)
             return;
         }
     }
-    if (!tt_egress_allows(place->url, exchange->config.world->egress)) {
+    if (!tt_egress_allows(place->url, exchange->config.webhooks->egress)) {
         end(exchange, TT_EFORBIDDEN,
             "the host is not allowed: add it to the server's --egress option");
         return;
     }
     if (tt_address_parse(exchange->host, exchange->port, &address)) {
-        go_to_address(exchange, (const struct sockaddr *)&address);
+        connect_to_address(exchange, (const struct sockaddr *)&address);
         return;
     }
     int r = uv_getaddrinfo(tt_loop_uv(exchange->config.loop), &exchange->resolve, resolved,
@@ -386,27 +386,27 @@ static void go_to_url(struct webhook_exchange *exchange)
 
 struct webhook_exchange *webhook_exchange_start(const struct webhook_exchange_config *config)
 {
-    static const struct tt_http_response_events events = {.body = answer_body};
+    static const struct tt_http_response_events events = {.body = on_body};
     struct webhook_exchange *exchange = TT_NEW(struct webhook_exchange);
     struct tt_webhook_call *call = config->call;
     exchange->config = *config;
     exchange->call = call;
     exchange->open = 1;
     exchange->resolve.data = exchange;
-    exchange->port = call->place.port > 0 ? call->place.port : PORT_DEFAULT;
+    exchange->port = call->endpoint.port > 0 ? call->endpoint.port : PORT_DEFAULT;
     exchange->response = tt_http_response_new(&events, exchange, false);
     tt_buf_init(&exchange->request, HEAD_MAX + call->body.len);
     tt_buf_init(&exchange->out, OUT_MAX);
-    tt_buf_init(&exchange->body, TT_WEBHOOK_ANSWER_SIZE_MAX);
+    tt_buf_init(&exchange->body, TT_WEBHOOK_RESPONSE_SIZE_MAX);
     tt_timer_init(&exchange->timer, config->loop, timed_out);
     tt_timer_start(&exchange->timer, call->timeout_ms, 0);
-    bool is_url = call->place.url.len > 0;
+    bool is_url = call->endpoint.url.len > 0;
     if (!is_url) {
         (void)snprintf(exchange->host, sizeof exchange->host, "%.*s.%.*s.svc",
-                       TT_STR_ARG(call->place.service), TT_STR_ARG(call->place.ns));
-        go_to_service(exchange);
+                       TT_STR_ARG(call->endpoint.service), TT_STR_ARG(call->endpoint.ns));
+        connect_to_service(exchange);
     } else {
-        go_to_url(exchange);
+        connect_to_url(exchange);
     }
     return exchange;
 }

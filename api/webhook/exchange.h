@@ -14,9 +14,9 @@
 struct webhook_exchange;
 struct webhook_exchange_config {
     struct tt_loop *loop;                   /* borrowed */
-    const struct tt_webhooks_config *world; /* borrowed */
+    const struct tt_webhooks_config *webhooks; /* borrowed */
     struct tt_webhook_call *call;           /* borrowed until `ended`; receives the response */
-    size_t *answers_size;                   /* borrowed; response bytes of all exchanges */
+    size_t *responses_size;                   /* borrowed; response bytes of all exchanges */
     void (*ended)(void *ctx, struct tt_webhook_call *call); /* called once, in a later loop iteration */
     void *ctx;
 };

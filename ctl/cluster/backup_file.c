@@ -14,14 +14,14 @@
 enum {
     FRAME_HEAD_SIZE = 8,
     FRAME_SIZE_MAX = 2 << 20,
-    PIECE_SIZE = 256 << 10,
+    CHUNK_SIZE = 256 << 10,
     HEADER_SIZE_MAX = 4096,
     HASH_SIZE = 32,
 };
 
 struct ctl_stream_check {
     struct tt_buf pending;         /* the incomplete frame */
-    struct ctl_stream_facts facts; /* size counts complete frames only */
+    struct ctl_stream_info info; /* size counts complete frames only */
     bool has_head;                 /* the first record has been read */
     bool has_foot;                 /* the last record has been read; nothing may follow */
 };
@@ -41,30 +41,30 @@ void ctl_stream_check_free(struct ctl_stream_check *check)
     }
 }
 
-static int damaged(const struct ctl_stream_check *check, const char *what, struct tt_err *err)
+static int fail_corrupt(const struct ctl_stream_check *check, const char *what, struct tt_err *err)
 {
     return TT_FAIL(err, TT_ECORRUPT, "%s at byte %llu of the stream", what,
-                   (unsigned long long)check->facts.size);
+                   (unsigned long long)check->info.size);
 }
 
-static int take_record(struct ctl_stream_check *check, struct tt_str payload, struct tt_err *err)
+static int check_record(struct ctl_stream_check *check, struct tt_str payload, struct tt_err *err)
 {
     Tt__SnapshotRecord *record =
         tt__snapshot_record__unpack(NULL, payload.len, (const uint8_t *)payload.ptr);
     if (record == NULL) {
-        return damaged(check, "undecodable record", err);
+        return fail_corrupt(check, "undecodable record", err);
     }
     bool out_of_order = check->has_foot || check->has_head == (record->head != NULL);
     if (record->head != NULL) {
-        check->facts.revision = record->head->revision;
+        check->info.revision = record->head->revision;
     }
     if (record->foot != NULL) {
-        check->facts.row_count = record->foot->row_count;
+        check->info.row_count = record->foot->row_count;
     }
     check->has_head = true;
     check->has_foot = check->has_foot || record->foot != NULL;
     tt__snapshot_record__free_unpacked(record, NULL);
-    return out_of_order ? damaged(check, "out-of-order record", err) : TT_OK;
+    return out_of_order ? fail_corrupt(check, "out-of-order record", err) : TT_OK;
 }
 
 /* Returns the payload size of the pending frame, or 0 while its header is incomplete. */
@@ -76,15 +76,15 @@ static size_t frame_size(const struct ctl_stream_check *check)
     return tt_le32_get((const uint8_t *)check->pending.ptr);
 }
 
-static int take_frame(struct ctl_stream_check *check, struct tt_err *err)
+static int check_frame(struct ctl_stream_check *check, struct tt_err *err)
 {
     const uint8_t *head = (const uint8_t *)check->pending.ptr;
     struct tt_str payload = tt_str_skip(tt_buf_view(&check->pending), FRAME_HEAD_SIZE);
     if (tt_crc32c(0, payload.ptr, payload.len) != tt_le32_get(head + 4)) {
-        return damaged(check, "checksum mismatch", err);
+        return fail_corrupt(check, "checksum mismatch", err);
     }
-    int r = take_record(check, payload, err);
-    check->facts.size += check->pending.len;
+    int r = check_record(check, payload, err);
+    check->info.size += check->pending.len;
     tt_buf_reset(&check->pending);
     return r;
 }
@@ -94,11 +94,11 @@ int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes, s
     while (bytes.len > 0) {
         size_t size = frame_size(check);
         if (size > FRAME_SIZE_MAX) {
-            return damaged(check, "invalid frame size", err);
+            return fail_corrupt(check, "invalid frame size", err);
         }
         bool has_head = check->pending.len >= FRAME_HEAD_SIZE;
-        size_t wanted = FRAME_HEAD_SIZE + (has_head ? size : 0) - check->pending.len;
-        struct tt_str part = tt_str_head(bytes, wanted);
+        size_t needed = FRAME_HEAD_SIZE + (has_head ? size : 0) - check->pending.len;
+        struct tt_str part = tt_str_head(bytes, needed);
         tt_buf_str(&check->pending, part);
         TT_ASSERT(tt_buf_ok(&check->pending));
         bytes = tt_str_skip(bytes, part.len);
@@ -106,7 +106,7 @@ int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes, s
         bool is_complete = check->pending.len >= FRAME_HEAD_SIZE && now <= FRAME_SIZE_MAX &&
                            check->pending.len == FRAME_HEAD_SIZE + now;
         if (is_complete) {
-            int r = take_frame(check, err);
+            int r = check_frame(check, err);
             if (r != TT_OK) {
                 return r;
             }
@@ -118,12 +118,12 @@ int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes, s
 int ctl_stream_check_end(const struct ctl_stream_check *check, struct tt_err *err)
 {
     return check->has_foot && check->pending.len == 0 ? TT_OK
-                                                      : damaged(check, "unexpected end of data", err);
+                                                      : fail_corrupt(check, "unexpected end of data", err);
 }
 
-void ctl_stream_check_facts(const struct ctl_stream_check *check, struct ctl_stream_facts *ret)
+void ctl_stream_check_info(const struct ctl_stream_check *check, struct ctl_stream_info *ret)
 {
-    *ret = check->facts;
+    *ret = check->info;
 }
 
 /* ---- files ---- */
@@ -131,18 +131,18 @@ void ctl_stream_check_facts(const struct ctl_stream_check *check, struct ctl_str
 struct reader {
     FILE *file;       /* owned */
     EVP_MD_CTX *hash; /* owned; SHA-256 of the bytes before the trailer */
-    uint64_t left;    /* unread bytes before the trailer */
+    uint64_t remaining;    /* unread bytes before the trailer */
 };
 
 static int read_hashed(struct reader *reader, char *out, size_t size, size_t *ret_size,
                        struct tt_err *err)
 {
-    size_t wanted = reader->left < size ? (size_t)reader->left : size;
-    size_t got = fread(out, 1, wanted, reader->file);
-    if (got != wanted) {
+    size_t needed = reader->remaining < size ? (size_t)reader->remaining : size;
+    size_t got = fread(out, 1, needed, reader->file);
+    if (got != needed) {
         return TT_FAIL(err, TT_EIO, "cannot read the file");
     }
-    reader->left -= got;
+    reader->remaining -= got;
     *ret_size = got;
     return EVP_DigestUpdate(reader->hash, out, got) == 1
                ? TT_OK
@@ -195,27 +195,27 @@ static int check_trailer(struct reader *reader, struct tt_err *err)
                : TT_FAIL(err, TT_ECORRUPT, "SHA-256 mismatch: the file is corrupt or truncated");
 }
 
-static int verify_open(struct reader *reader, struct ctl_stream_facts *ret, struct tt_buf *header,
+static int verify_open(struct reader *reader, struct ctl_stream_info *ret, struct tt_buf *header,
                        struct tt_err *err)
 {
     TT_AUTO(ctl_stream_check) check = ctl_stream_check_new();
-    TT_AUTO_FREE char *piece = tt_xmalloc(PIECE_SIZE);
+    TT_AUTO_FREE char *chunk = tt_xmalloc(CHUNK_SIZE);
     int r = read_header(reader, header, err);
-    while (r == TT_OK && reader->left > 0) {
+    while (r == TT_OK && reader->remaining > 0) {
         size_t size = 0;
-        r = read_hashed(reader, piece, PIECE_SIZE, &size, err);
+        r = read_hashed(reader, chunk, CHUNK_SIZE, &size, err);
         if (r == TT_OK) {
-            r = ctl_stream_check_feed(check, tt_str(piece, size), err);
+            r = ctl_stream_check_feed(check, tt_str(chunk, size), err);
         }
     }
     if (r == TT_OK) {
         r = ctl_stream_check_end(check, err);
     }
-    ctl_stream_check_facts(check, ret);
+    ctl_stream_check_info(check, ret);
     return r == TT_OK ? check_trailer(reader, err) : r;
 }
 
-int ctl_backup_verify(const char *path, struct ctl_stream_facts *ret, struct tt_buf *header,
+int ctl_backup_verify(const char *path, struct ctl_stream_info *ret, struct tt_buf *header,
                       struct tt_err *err)
 {
     struct stat info;
@@ -233,7 +233,7 @@ int ctl_backup_verify(const char *path, struct ctl_stream_facts *ret, struct tt_
         r = TT_FAIL(err, TT_EINTERNAL, "SHA-256 is not available");
     }
     if (r == TT_OK) {
-        reader.left = (uint64_t)info.st_size - CTL_BACKUP_TRAILER_SIZE;
+        reader.remaining = (uint64_t)info.st_size - CTL_BACKUP_TRAILER_SIZE;
         r = verify_open(&reader, ret, header, err);
     }
     EVP_MD_CTX_free(reader.hash);

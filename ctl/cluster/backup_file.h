@@ -26,16 +26,16 @@ int ctl_stream_check_feed(struct ctl_stream_check *check, struct tt_str bytes,
                           struct tt_err *err) TT_MUST_USE;
 /* Returns TT_OK if the bytes fed so far form a complete stream. Call it when the stream ends. */
 int ctl_stream_check_end(const struct ctl_stream_check *check, struct tt_err *err) TT_MUST_USE;
-struct ctl_stream_facts {
+struct ctl_stream_info {
     uint64_t revision;  /* from the head record; 0 until it is read */
     uint64_t row_count; /* from the foot record; 0 until it is read */
     uint64_t size;      /* stream size, in bytes */
 };
-void ctl_stream_check_facts(const struct ctl_stream_check *check, struct ctl_stream_facts *ret);
+void ctl_stream_check_info(const struct ctl_stream_check *check, struct ctl_stream_info *ret);
 
 /* Verifies the backup file at `path`. Appends its JSON header line to `header` unless that is
  * NULL. */
-int ctl_backup_verify(const char *path, struct ctl_stream_facts *ret, struct tt_buf *header,
+int ctl_backup_verify(const char *path, struct ctl_stream_info *ret, struct tt_buf *header,
                       struct tt_err *err) TT_MUST_USE;
 
 #endif

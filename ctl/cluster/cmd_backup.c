@@ -26,7 +26,7 @@ struct backup {
     int fd;                         /* owned; the .part file, or -1 */
     EVP_MD_CTX *hash;               /* owned; SHA-256 of everything but the trailer */
     struct ctl_stream_check *check; /* owned; verifies the server's stream */
-    uint64_t told_ms;               /* time of the last progress report */
+    uint64_t progress_ms;               /* time of the last progress report */
     struct tt_err err;              /* write or verification error, set on the client's thread */
     struct tt_buf header;           /* owned; the JSON header line */
 };
@@ -46,7 +46,7 @@ static int write_all(struct backup *backup, struct tt_str bytes, struct tt_err *
     return TT_OK;
 }
 
-static int add(struct backup *backup, struct tt_str bytes, struct tt_err *err)
+static int write_hashed(struct backup *backup, struct tt_str bytes, struct tt_err *err)
 {
     if (EVP_DigestUpdate(backup->hash, bytes.ptr, bytes.len) != 1) {
         return TT_FAIL(err, TT_EINTERNAL, "SHA-256 failed");
@@ -57,21 +57,21 @@ static int add(struct backup *backup, struct tt_str bytes, struct tt_err *err)
 static void show_progress(struct backup *backup)
 {
     uint64_t now_ms = tt_clock_ms(tt_clock_real());
-    struct ctl_stream_facts facts;
-    if (!ctl_is_interactive() || now_ms - backup->told_ms < PROGRESS_MS) {
+    struct ctl_stream_info info;
+    if (!ctl_is_interactive() || now_ms - backup->progress_ms < PROGRESS_MS) {
         return;
     }
-    backup->told_ms = now_ms;
-    ctl_stream_check_facts(backup->check, &facts);
-    (void)fprintf(stderr, "%llu MiB\n", (unsigned long long)(facts.size >> 20));
+    backup->progress_ms = now_ms;
+    ctl_stream_check_info(backup->check, &info);
+    (void)fprintf(stderr, "%llu MiB\n", (unsigned long long)(info.size >> 20));
 }
 
-static bool take_bytes(void *ctx, struct tt_str bytes)
+static bool on_data(void *ctx, struct tt_str bytes)
 {
     struct backup *backup = ctx;
     int r = ctl_stream_check_feed(backup->check, bytes, &backup->err);
     if (r == TT_OK) {
-        r = add(backup, bytes, &backup->err);
+        r = write_hashed(backup, bytes, &backup->err);
     }
     show_progress(backup);
     return r == TT_OK;
@@ -80,14 +80,14 @@ static bool take_bytes(void *ctx, struct tt_str bytes)
 /* Writes the magic and the metadata that a restore needs in addition to the objects. */
 static int add_header(struct backup *backup, struct ctl_session *session, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     struct tt_buf *text = &backup->header;
     char created[TT_TIME_TEXT_SIZE];
-    int r = ctl_get(session, TT_STR("/tutti/v1/cluster"), &answer, err);
+    int r = ctl_get(session, TT_STR("/tutti/v1/cluster"), &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     size_t size = tt_time_format(tt_clock_wall_ms(tt_clock_real()), created);
     struct tt_json_writer w;
     tt_json_begin(&w, text);
@@ -97,8 +97,8 @@ static int add_header(struct backup *backup, struct ctl_session *session, struct
     tt_json_str(&w, "created", tt_str(created, size));
     tt_json_object_end(&w);
     tt_buf_char(text, '\n');
-    r = add(backup, TT_STR(CTL_BACKUP_MAGIC), err);
-    return r == TT_OK ? add(backup, tt_buf_view(text), err) : r;
+    r = write_hashed(backup, TT_STR(CTL_BACKUP_MAGIC), err);
+    return r == TT_OK ? write_hashed(backup, tt_buf_view(text), err) : r;
 }
 
 static int add_trailer(struct backup *backup, struct tt_err *err)
@@ -117,15 +117,15 @@ static int add_trailer(struct backup *backup, struct tt_err *err)
 
 static int stream(struct backup *backup, struct ctl_session *session, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     const struct ctl_request request = {.method = "GET",
                                         .path = TT_STR("/tutti/v1/cluster/backup"),
                                         .accept = "application/octet-stream",
                                         .timeout_ms = UINT64_MAX,
-                                        .data = take_bytes,
+                                        .data = on_data,
                                         .ctx = backup};
     tt_err_init(&backup->err);
-    int r = ctl_send(session, &request, &answer, err);
+    int r = ctl_send(session, &request, &response, err);
     if (backup->err.code != TT_OK) {
         *err = backup->err;
         return backup->err.code;
@@ -148,7 +148,7 @@ static int finish(struct backup *backup, struct tt_err *err)
     return tt_dir_sync(dir, err);
 }
 
-static int take(struct backup *backup, struct ctl_session *session, struct tt_err *err)
+static int write_backup(struct backup *backup, struct ctl_session *session, struct tt_err *err)
 {
     backup->fd = open(backup->part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (backup->fd < 0) {
@@ -170,16 +170,16 @@ static int take(struct backup *backup, struct ctl_session *session, struct tt_er
 }
 
 /* Prints a one-line summary of a backup. The revision is that of the objects in the file. */
-static void print_facts(const char *path, const char *said, const struct ctl_stream_facts *facts,
+static void print_summary(const char *path, const char *outcome, const struct ctl_stream_info *info,
                         struct tt_str header)
 {
     yyjson_doc *doc = yyjson_read(header.ptr, header.len, YYJSON_READ_NUMBER_AS_RAW);
     yyjson_val *root = yyjson_doc_get_root(doc);
     ctl_print("%s: %s; revision %llu of cluster %.*s, created %.*s: %llu objects and records, %llu bytes\n",
-              path, said, (unsigned long long)facts->revision,
+              path, outcome, (unsigned long long)info->revision,
               TT_STR_ARG(tt_json_get_str(root, "clusterId")),
-              TT_STR_ARG(tt_json_get_str(root, "created")), (unsigned long long)facts->row_count,
-              (unsigned long long)facts->size);
+              TT_STR_ARG(tt_json_get_str(root, "created")), (unsigned long long)info->row_count,
+              (unsigned long long)info->size);
     yyjson_doc_free(doc);
 }
 
@@ -189,11 +189,11 @@ static int run_backup(const struct ctl_args *args, struct tt_err *err)
     tt_buf_init(&backup.header, 4096);
     backup.path = args->words[0];
     backup.part = tt_xasprintf("%s.part", backup.path);
-    int r = take(&backup, args->session, err);
+    int r = write_backup(&backup, args->session, err);
     if (r == TT_OK) {
-        struct ctl_stream_facts facts;
-        ctl_stream_check_facts(backup.check, &facts);
-        print_facts(backup.path, "written", &facts, tt_buf_view(&backup.header));
+        struct ctl_stream_info info;
+        ctl_stream_check_info(backup.check, &info);
+        print_summary(backup.path, "written", &info, tt_buf_view(&backup.header));
     } else if (backup.fd >= 0) {
         (void)unlink(backup.part); /* the first error is the one to report */
     }
@@ -209,12 +209,12 @@ static int run_backup(const struct ctl_args *args, struct tt_err *err)
 
 static int run_verify(const struct ctl_args *args, struct tt_err *err)
 {
-    struct ctl_stream_facts facts = {0};
+    struct ctl_stream_info info = {0};
     TT_AUTO_BUF struct tt_buf header;
     tt_buf_init(&header, 4096);
-    int r = ctl_backup_verify(args->words[0], &facts, &header, err);
+    int r = ctl_backup_verify(args->words[0], &info, &header, err);
     if (r == TT_OK) {
-        print_facts(args->words[0], "verified", &facts, tt_buf_view(&header));
+        print_summary(args->words[0], "verified", &info, tt_buf_view(&header));
     }
     return r;
 }

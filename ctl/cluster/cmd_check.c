@@ -17,8 +17,8 @@ enum {
     /* Lag in entries above which a voter is still catching up. This is about as much as is
      * replicated between two checks at full load. */
     LAG_MAX = 5000,
-    ASK_S = 3,
-    PAUSE_MS = 250,
+    PROBE_TIMEOUT_S = 3,
+    RETRY_MS = 250,
     TEXT_MAX = 1500,
 };
 
@@ -32,117 +32,117 @@ struct look {
     const struct check *check;
     yyjson_val *status;        /* cluster status from the leader */
     uint64_t voters;
-    uint64_t fine;             /* healthy voters, excluding check->without */
-    bool is_there;             /* check->without is a member */
-    struct tt_buf faults;      /* messages separated by "; " */
+    uint64_t healthy;             /* healthy voters, excluding check->without */
+    bool is_member;             /* check->without is a member */
+    struct tt_buf problems;      /* messages separated by "; " */
 };
 
 static void TT_PRINTF(2, 3)
-add_fault(struct look *look, const char *fmt, ...)
+add_problem(struct look *attempt, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    tt_buf_c(&look->faults, look->faults.len > 0 ? "; " : "");
-    tt_buf_vprintf(&look->faults, fmt, args);
+    tt_buf_c(&attempt->problems, attempt->problems.len > 0 ? "; " : "");
+    tt_buf_vprintf(&attempt->problems, fmt, args);
     va_end(args);
 }
 
 static bool is_api_ready(const struct check *check, struct tt_str address)
 {
     TT_AUTO(ctl_session) session = NULL;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     struct ctl_common quick = check->common;
-    quick.timeout_s = ASK_S;
+    quick.timeout_s = PROBE_TIMEOUT_S;
     const struct ctl_request request = {.method = "GET", .path = TT_STR("/readyz")};
     return ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
-           ctl_send(session, &request, &answer, NULL) == TT_OK;
+           ctl_send(session, &request, &response, NULL) == TT_OK;
 }
 
-static void judge(struct look *look, yyjson_val *member)
+static void check_voter(struct look *attempt, yyjson_val *member)
 {
     struct tt_str name = tt_json_get_str(member, "name");
     struct tt_str address = tt_json_get_str(member, "apiAddress");
-    int64_t behind =
-        tt_json_get_i64(look->status, "commitIndex", 0) - tt_json_get_i64(member, "lastIndex", 0);
+    int64_t lag =
+        tt_json_get_i64(attempt->status, "commitIndex", 0) - tt_json_get_i64(member, "lastIndex", 0);
     if (!yyjson_get_bool(yyjson_obj_get(member, "reachable"))) {
-        add_fault(look, "%.*s is not reachable from the leader", TT_STR_ARG(name));
-    } else if (behind > LAG_MAX) {
-        add_fault(look, "%.*s is %" PRId64 " entries behind", TT_STR_ARG(name), behind);
-    } else if (!is_api_ready(look->check, address)) {
-        add_fault(look, "the API of %.*s (%.*s) is not ready, or not reachable from this host",
+        add_problem(attempt, "%.*s is not reachable from the leader", TT_STR_ARG(name));
+    } else if (lag > LAG_MAX) {
+        add_problem(attempt, "%.*s is %" PRId64 " entries behind", TT_STR_ARG(name), lag);
+    } else if (!is_api_ready(attempt->check, address)) {
+        add_problem(attempt, "the API of %.*s (%.*s) is not ready, or not reachable from this host",
                   TT_STR_ARG(name), TT_STR_ARG(address));
     } else {
-        look->fine++;
+        attempt->healthy++;
     }
 }
 
-static void judge_all(struct look *look)
+static void check_voters(struct look *attempt)
 {
-    yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(look->status, "members"));
+    yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(attempt->status, "members"));
     yyjson_val *member;
     while ((member = yyjson_arr_iter_next(&iter)) != NULL) {
         bool is_voter = tt_str_eq_c(tt_json_get_str(member, "role"), "voter");
-        bool is_leaving = look->check->without != NULL &&
-                          tt_str_eq_c(tt_json_get_str(member, "name"), look->check->without);
-        look->is_there = look->is_there || is_leaving;
-        look->voters += is_voter;
+        bool is_leaving = attempt->check->without != NULL &&
+                          tt_str_eq_c(tt_json_get_str(member, "name"), attempt->check->without);
+        attempt->is_member = attempt->is_member || is_leaving;
+        attempt->voters += is_voter;
         if (is_voter && !is_leaving) {
-            judge(look, member);
+            check_voter(attempt, member);
         }
     }
 }
 
-static int conclude(struct look *look, struct tt_err *err)
+static int report_result(struct look *attempt, struct tt_err *err)
 {
-    const char *without = look->check->without;
-    if (without != NULL && !look->is_there) {
+    const char *without = attempt->check->without;
+    if (without != NULL && !attempt->is_member) {
         return TT_FAIL(err, TT_ENOTFOUND, "member %s not found", without);
     }
-    if (without != NULL && look->faults.len == 0 && look->fine < look->voters / 2 + 1) {
-        add_fault(look, "stopping %s would lose quorum: the cluster has %" PRIu64 " voters", without,
-                  look->voters);
+    if (without != NULL && attempt->problems.len == 0 && attempt->healthy < attempt->voters / 2 + 1) {
+        add_problem(attempt, "stopping %s would lose quorum: the cluster has %" PRIu64 " voters", without,
+                  attempt->voters);
     }
-    if (look->faults.len > 0) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s", TT_STR_ARG(tt_buf_view(&look->faults)));
+    if (attempt->problems.len > 0) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "%.*s", TT_STR_ARG(tt_buf_view(&attempt->problems)));
     }
-    struct tt_str leader = tt_json_get_str(look->status, "leader");
+    struct tt_str leader = tt_json_get_str(attempt->status, "leader");
     if (without != NULL) {
         ctl_print("%s can be stopped: all other voters are healthy; %.*s leads the cluster\n", without,
                   TT_STR_ARG(leader));
     } else {
-        ctl_print("all %" PRIu64 " voters are healthy; %.*s leads the cluster\n", look->voters,
+        ctl_print("all %" PRIu64 " voters are healthy; %.*s leads the cluster\n", attempt->voters,
                   TT_STR_ARG(leader));
     }
     return TT_OK;
 }
 
-static int look_once(const struct check *check, struct tt_err *err)
+static int check_once(const struct check *check, struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
-    int r = ctl_leader_open(&check->common, &session, &answer, err);
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    int r = ctl_leader_open(&check->common, &session, &response, err);
     if (r != TT_OK) {
         return r;
     }
-    struct look look = {.check = check, .status = yyjson_doc_get_root(answer.doc)};
-    struct tt_str leader = tt_json_get_str(look.status, "leader");
+    struct look attempt = {.check = check, .status = yyjson_doc_get_root(response.doc)};
+    struct tt_str leader = tt_json_get_str(attempt.status, "leader");
     if (leader.len == 0) {
         return TT_FAIL(err, TT_EUNAVAILABLE,
                        "no leader: a quorum of voters must be running and able to reach each other");
     }
-    if (!tt_str_eq(leader, tt_json_get_str(look.status, "self"))) {
+    if (!tt_str_eq(leader, tt_json_get_str(attempt.status, "self"))) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "the leader %.*s does not respond to this client",
                        TT_STR_ARG(leader));
     }
-    tt_buf_init(&look.faults, TEXT_MAX);
-    judge_all(&look);
-    r = conclude(&look, err);
-    tt_buf_fini(&look.faults);
+    tt_buf_init(&attempt.problems, TEXT_MAX);
+    check_voters(&attempt);
+    r = report_result(&attempt, err);
+    tt_buf_fini(&attempt.problems);
     return r;
 }
 
 /* Reports whether a retry may succeed. An unknown name or a rejected certificate is permanent. */
-static bool may_pass(int code)
+static bool is_retryable(int code)
 {
     return code == TT_EUNAVAILABLE || code == TT_ETIMEOUT || code == TT_ECLOSED ||
            code == TT_ENOTLEADER || code == TT_EBUSY;
@@ -155,10 +155,10 @@ static int run_check(const struct ctl_args *args, struct tt_err *err)
     uint64_t end_ms = tt_clock_ms(tt_clock_real()) + check->wait_s * 1000;
 
     for (;;) {
-        const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
+        const struct timespec pause = {.tv_nsec = RETRY_MS * 1000000L};
         tt_err_init(err);
-        int r = look_once(check, err);
-        if (!may_pass(r) || tt_clock_ms(tt_clock_real()) >= end_ms) {
+        int r = check_once(check, err);
+        if (!is_retryable(r) || tt_clock_ms(tt_clock_real()) >= end_ms) {
             return r;
         }
         (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */

@@ -43,7 +43,7 @@ static void print_members(yyjson_val *root)
     ctl_print_buf(&text);
 }
 
-static void print_head(yyjson_val *root)
+static void print_summary(yyjson_val *root)
 {
     struct tt_str leader = text_at(root, "leader");
     TT_AUTO_BUF struct tt_buf text;
@@ -65,7 +65,7 @@ static void print_head(yyjson_val *root)
     ctl_print_buf(&text);
 }
 
-static void print_short(yyjson_val *root)
+static void print_disk_warnings(yyjson_val *root)
 {
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "members"));
     yyjson_val *member;
@@ -87,24 +87,24 @@ static int run_status(const struct ctl_args *args, struct tt_err *err)
     enum ctl_format format = CTL_FORMAT_TABLE;
     int r = ctl_format_parse(options->output, &format, err);
     TT_AUTO(ctl_session) session = NULL;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     if (r == TT_OK) {
-        r = ctl_leader_open(&args->common, &session, &answer, err);
+        r = ctl_leader_open(&args->common, &session, &response, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     bool members_only = strcmp(args->command->name, "cluster members") == 0;
     if (format == CTL_FORMAT_JSON || format == CTL_FORMAT_YAML) {
         ctl_print_value(format, members_only ? yyjson_obj_get(root, "members") : root);
         return TT_OK;
     }
     if (!members_only) {
-        print_head(root);
+        print_summary(root);
     }
     print_members(root);
-    print_short(root);
+    print_disk_warnings(root);
     return TT_OK;
 }
 

@@ -12,33 +12,33 @@
 #include "ctl/common/output.h"
 #include "lib/json/json.h"
 
-enum { ASK_S = 3, TEXT_MAX = 1 << 20 };
+enum { SCRAPE_TIMEOUT_S = 3, TEXT_MAX = 1 << 20 };
 
 /* The /metrics responses, in member order. */
-struct said {
-    struct ctl_answer *answers; /* owned; backing storage of `metrics` */
+struct scrape {
+    struct ctl_response *responses; /* owned; backing storage of `metrics` */
     struct tt_str *metrics;     /* owned */
     size_t count;               /* length of both arrays */
 };
 
-static void said_free(struct said *said)
+static void scrape_free(struct scrape *scrape)
 {
-    for (size_t i = 0; i < said->count; i++) {
-        ctl_answer_fini(&said->answers[i]);
+    for (size_t i = 0; i < scrape->count; i++) {
+        ctl_response_fini(&scrape->responses[i]);
     }
-    tt_free(said->answers);
-    tt_free(said->metrics);
+    tt_free(scrape->responses);
+    tt_free(scrape->metrics);
 }
 
-static void ask_members(const struct ctl_common *common, yyjson_val *members, struct said *said)
+static void scrape_members(const struct ctl_common *common, yyjson_val *members, struct scrape *scrape)
 {
     struct ctl_common quick = *common;
     yyjson_val *member;
     size_t i, n;
-    quick.timeout_s = ASK_S;
-    said->count = yyjson_arr_size(members);
-    said->answers = tt_xcalloc(said->count + 1, sizeof *said->answers);
-    said->metrics = tt_xcalloc(said->count + 1, sizeof *said->metrics);
+    quick.timeout_s = SCRAPE_TIMEOUT_S;
+    scrape->count = yyjson_arr_size(members);
+    scrape->responses = tt_xcalloc(scrape->count + 1, sizeof *scrape->responses);
+    scrape->metrics = tt_xcalloc(scrape->count + 1, sizeof *scrape->metrics);
     yyjson_arr_foreach(members, i, n, member)
     {
         TT_AUTO(ctl_session) session = NULL;
@@ -46,24 +46,24 @@ static void ask_members(const struct ctl_common *common, yyjson_val *members, st
             .method = "GET", .path = TT_STR("/metrics"), .accept = "text/plain"};
         struct tt_str address = tt_json_get_str(member, "apiAddress");
         if (address.len > 0 && ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
-            ctl_send(session, &request, &said->answers[i], NULL) == TT_OK) {
-            said->metrics[i] = tt_buf_view(&said->answers[i].body);
+            ctl_send(session, &request, &scrape->responses[i], NULL) == TT_OK) {
+            scrape->metrics[i] = tt_buf_view(&scrape->responses[i].body);
         }
     }
 }
 
 /* Prints the findings. Returns CTL_CHANGES if there are any. */
-static int judge(struct ctl_session *session, struct ctl_doctor_facts *facts, struct tt_err *err)
+static int print_findings(struct ctl_session *session, struct ctl_doctor_input *input, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer nodes = {0};
+    CTL_AUTO_RESPONSE struct ctl_response nodes = {0};
     TT_AUTO_BUF struct tt_buf text;
     int r = TT_OK;
     tt_buf_init(&text, TEXT_MAX);
-    if (tt_json_get_str(facts->status, "leader").len > 0) {
+    if (tt_json_get_str(input->status, "leader").len > 0) {
         r = ctl_get(session, TT_STR("/api/v1/nodes"), &nodes, err);
-        facts->nodes = yyjson_obj_get(yyjson_doc_get_root(nodes.doc), "items");
+        input->nodes = yyjson_obj_get(yyjson_doc_get_root(nodes.doc), "items");
     }
-    uint32_t count = ctl_doctor_write(facts, &text);
+    uint32_t count = ctl_doctor_write(input, &text);
     ctl_print_buf(&text);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "cannot list the nodes");
@@ -74,11 +74,11 @@ static int judge(struct ctl_session *session, struct ctl_doctor_facts *facts, st
     return count == 0 ? TT_OK : CTL_CHANGES;
 }
 
-static int examine(const struct ctl_common *common, struct tt_err *err)
+static int diagnose(const struct ctl_common *common, struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
-    CTL_AUTO_ANSWER struct ctl_answer status = {0};
-    struct said said = {0};
+    CTL_AUTO_RESPONSE struct ctl_response status = {0};
+    struct scrape scrape = {0};
     int r = ctl_leader_open(common, &session, &status, err);
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED || r == TT_ETIMEOUT) {
         return TT_WRAP(err, r,
@@ -87,37 +87,37 @@ static int examine(const struct ctl_common *common, struct tt_err *err)
     if (r != TT_OK) {
         return r; /* missing kubeconfig or invalid credentials; the error has a hint */
     }
-    struct ctl_doctor_facts facts = {.status = yyjson_doc_get_root(status.doc),
+    struct ctl_doctor_input input = {.status = yyjson_doc_get_root(status.doc),
                                      .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000};
-    ask_members(common, yyjson_obj_get(facts.status, "members"), &said);
-    facts.metrics = said.metrics;
-    r = judge(session, &facts, err);
-    said_free(&said);
+    scrape_members(common, yyjson_obj_get(input.status, "members"), &scrape);
+    input.metrics = scrape.metrics;
+    r = print_findings(session, &input, err);
+    scrape_free(&scrape);
     return r;
 }
 
 static int run_doctor(const struct ctl_args *args, struct tt_err *err)
 {
-    return examine(&args->common, err);
+    return diagnose(&args->common, err);
 }
 
 static int run_finalize_upgrade(const struct ctl_args *args, struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
-    CTL_AUTO_ANSWER struct ctl_answer status = {0};
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response status = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     const struct ctl_request request = {.method = "POST",
                                         .path = TT_STR("/tutti/v1/cluster/raise")};
 
     int r = ctl_leader_open(&args->common, &session, &status, err);
     if (r == TT_OK) {
-        r = ctl_ask(session, &request, &answer, err);
+        r = ctl_send_json(session, &request, &response, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    int64_t before = tt_json_get_i64(yyjson_doc_get_root(answer.doc), "before", 0);
-    int64_t level = tt_json_get_i64(yyjson_doc_get_root(answer.doc), "featureLevel", 0);
+    int64_t before = tt_json_get_i64(yyjson_doc_get_root(response.doc), "before", 0);
+    int64_t level = tt_json_get_i64(yyjson_doc_get_root(response.doc), "featureLevel", 0);
     ctl_print(level > before ? "the cluster now uses feature level %" PRId64 "; versions that do not support it cannot join or rejoin\n"
                              : "the cluster already uses feature level %" PRId64 ", the highest that all servers support\n",
               level);

@@ -19,9 +19,9 @@ enum {
     SNAPSHOT_WAIT_S = 300, /* snapshots are throttled to about one minute per gigabyte */
     BODY_SIZE_MAX = 4096,
     PATH_SIZE_MAX = 256,
-    LOOKS_MAX = 50, /* status polls until the change is visible */
-    LOOK_PAUSE_MS = 100,
-    SETTLES_MAX = 20, /* attempts to find a newly elected leader */
+    POLLS_MAX = 50, /* status polls until the change is visible */
+    POLL_INTERVAL_MS = 100,
+    LEADER_RETRIES_MAX = 20, /* attempts to find a newly elected leader */
 };
 
 struct change {
@@ -50,9 +50,9 @@ static void write_body(const struct change *change, struct tt_buf *buf)
     tt_json_object_end(&w);
 }
 
-static int make_change(struct ctl_session *session, const struct change *change, struct tt_err *err)
+static int send_change(struct ctl_session *session, const struct change *change, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf body;
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&body, BODY_SIZE_MAX);
@@ -64,7 +64,7 @@ static int make_change(struct ctl_session *session, const struct change *change,
                                         .path = tt_buf_view(&path),
                                         .body = tt_buf_view(&body),
                                         .timeout_ms = (change->wait_s + 5) * 1000};
-    int r = ctl_ask(session, &request, &answer, err);
+    int r = ctl_send_json(session, &request, &response, err);
     if (r == TT_ETIMEOUT || r == TT_ECLOSED) {
         return TT_WRAP(err, r, "the change may still be applied; check with \"tuttictl cluster status\"");
     }
@@ -73,20 +73,20 @@ static int make_change(struct ctl_session *session, const struct change *change,
 
 /* ---- reading the result ---- */
 
-struct census {
-    struct ctl_answer answer; /* backing storage of the fields below */
+struct membership {
+    struct ctl_response response; /* backing storage of the fields below */
     size_t voters;
     struct tt_str leader;     /* leader's name; empty if unknown */
     yyjson_val *member;       /* the changed member; NULL if absent */
 };
 
-static int take_census(struct ctl_session *session, const char *name, struct census *ret,
+static int read_membership(struct ctl_session *session, const char *name, struct membership *ret,
                        struct tt_err *err)
 {
     ret->voters = 0;
     ret->member = NULL;
-    int r = ctl_get(session, TT_STR("/tutti/v1/cluster"), &ret->answer, err);
-    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(ret->answer.doc) : NULL;
+    int r = ctl_get(session, TT_STR("/tutti/v1/cluster"), &ret->response, err);
+    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(ret->response.doc) : NULL;
     ret->leader = tt_json_get_str(root, "leader");
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "members"));
     yyjson_val *member;
@@ -102,44 +102,44 @@ static int take_census(struct ctl_session *session, const char *name, struct cen
     return r;
 }
 
-static void print_census(const struct census *census)
+static void print_fault_tolerance(const struct membership *membership)
 {
-    size_t spare = census->voters > 0 ? (census->voters - 1) / 2 : 0;
-    ctl_print("%zu voters; the cluster tolerates the loss of %zu\n", census->voters, spare);
+    size_t tolerated = membership->voters > 0 ? (membership->voters - 1) / 2 : 0;
+    ctl_print("%zu voters; the cluster tolerates the loss of %zu\n", membership->voters, tolerated);
 }
 
 /* Reports whether the status reflects the change. Servers refresh their status ten times a
  * second. */
-static bool shows(const struct change *change, const struct census *census)
+static bool is_change_visible(const struct change *change, const struct membership *membership)
 {
-    struct tt_str role = tt_json_get_str(census->member, "role");
+    struct tt_str role = tt_json_get_str(membership->member, "role");
     if (strcmp(change->verb, "members") == 0) {
-        return census->member != NULL;
+        return membership->member != NULL;
     }
     if (strcmp(change->verb, "remove") == 0) {
-        return census->member == NULL;
+        return membership->member == NULL;
     }
     if (strcmp(change->verb, "promote") == 0) {
         return tt_str_eq_c(role, "voter");
     }
     if (strcmp(change->verb, "transfer") == 0) {
-        struct tt_str name = tt_json_get_str(census->member, "name");
-        return census->leader.len > 0 &&
-               (change->name == NULL ? !tt_str_eq_c(census->leader, change->leader)
-                                     : tt_str_eq(name, census->leader));
+        struct tt_str name = tt_json_get_str(membership->member, "name");
+        return membership->leader.len > 0 &&
+               (change->name == NULL ? !tt_str_eq_c(membership->leader, change->leader)
+                                     : tt_str_eq(name, membership->leader));
     }
     return true;
 }
 
-static void pause_shortly(void)
+static void sleep_poll_interval(void)
 {
-    const struct timespec pause = {.tv_sec = 0, .tv_nsec = LOOK_PAUSE_MS * 1000000L};
+    const struct timespec pause = {.tv_sec = 0, .tv_nsec = POLL_INTERVAL_MS * 1000000L};
     (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
 }
 
 /* Reports whether the change removes the member named by `field` ("leader" or "self") or `id_field`
  * of the status. */
-static bool goes(const struct change *change, yyjson_val *status, const char *field,
+static bool removes_member(const struct change *change, yyjson_val *status, const char *field,
                  const char *id_field)
 {
     uint64_t id = 0;
@@ -154,51 +154,51 @@ static bool goes(const struct change *change, yyjson_val *status, const char *fi
 /* Sends the change to the leader and stores the resulting membership in *ret. Sets *ret_was_leader
  * if the change removes the leader. With `need_successor`, fails with TT_ENOTLEADER instead of
  * sending the request to the member being removed. */
-static int attempt(struct change *change, bool of_another, struct census *ret, bool *ret_led,
+static int try_change(struct change *change, bool need_successor, struct membership *ret, bool *ret_was_leader,
                    struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
-    int r = ctl_leader_open(&change->common, &session, &ret->answer, err);
-    *ret_led = false;
+    int r = ctl_leader_open(&change->common, &session, &ret->response, err);
+    *ret_was_leader = false;
     if (r == TT_OK) {
-        yyjson_val *status = yyjson_doc_get_root(ret->answer.doc);
+        yyjson_val *status = yyjson_doc_get_root(ret->response.doc);
         struct tt_str leader = tt_json_get_str(status, "leader");
         (void)snprintf(change->leader, sizeof change->leader, "%.*s", TT_STR_ARG(leader));
-        *ret_led = goes(change, status, "leader", "leaderId");
-        if (of_another && (*ret_led || goes(change, status, "self", "selfId"))) {
+        *ret_was_leader = removes_member(change, status, "leader", "leaderId");
+        if (need_successor && (*ret_was_leader || removes_member(change, status, "self", "selfId"))) {
             return TT_FAIL(err, TT_ENOTLEADER, "no other server has become the leader");
         }
-        r = make_change(session, change, err);
+        r = send_change(session, change, err);
     }
-    for (int i = 0; r == TT_OK && i < LOOKS_MAX; i++) {
-        r = take_census(session, change->name, ret, err);
-        if (r != TT_OK || shows(change, ret)) {
+    for (int i = 0; r == TT_OK && i < POLLS_MAX; i++) {
+        r = read_membership(session, change->name, ret, err);
+        if (r != TT_OK || is_change_visible(change, ret)) {
             break;
         }
-        pause_shortly();
+        sleep_poll_interval();
     }
     return r;
 }
 
 /* Applies the change. A leader that is to be removed transfers leadership if it can and rejects the
  * request, which is then retried until the servers report the successor. */
-static int carry_out(struct change *change, struct census *ret, struct tt_err *err)
+static int apply_change(struct change *change, struct membership *ret, struct tt_err *err)
 {
-    bool led = false;
-    int r = attempt(change, false, ret, &led, err);
-    if (!led || (r != TT_ECONFLICT && r != TT_ENOTLEADER)) {
+    bool was_leader = false;
+    int r = try_change(change, false, ret, &was_leader, err);
+    if (!was_leader || (r != TT_ECONFLICT && r != TT_ENOTLEADER)) {
         return r;
     }
-    for (int i = 0; i < SETTLES_MAX; i++) {
-        struct tt_err later;
-        tt_err_init(&later);
-        ctl_answer_fini(&ret->answer);
-        int again = attempt(change, true, ret, &led, &later);
-        if (again != TT_ENOTLEADER) {
-            *err = later;
-            return again;
+    for (int i = 0; i < LEADER_RETRIES_MAX; i++) {
+        struct tt_err retry_err;
+        tt_err_init(&retry_err);
+        ctl_response_fini(&ret->response);
+        int result = try_change(change, true, ret, &was_leader, &retry_err);
+        if (result != TT_ENOTLEADER) {
+            *err = retry_err;
+            return result;
         }
-        pause_shortly();
+        sleep_poll_interval();
     }
     return r; /* still the leader; its own error explains why */
 }
@@ -207,18 +207,18 @@ static int carry_out(struct change *change, struct census *ret, struct tt_err *e
 
 /* Applies the change and calls `report` with the resulting cluster state. */
 static int run(const struct ctl_args *args,
-               void (*report)(const struct change *change, const struct census *census),
+               void (*report)(const struct change *change, const struct membership *membership),
                struct tt_err *err)
 {
     struct change *change = args->state;
-    struct census census = {.voters = 0};
+    struct membership membership = {.voters = 0};
     change->common = args->common;
     change->name = args->words[0];
-    int r = carry_out(change, &census, err);
+    int r = apply_change(change, &membership, err);
     if (r == TT_OK) {
-        report(change, &census);
+        report(change, &membership);
     }
-    ctl_answer_fini(&census.answer);
+    ctl_response_fini(&membership.response);
     return r;
 }
 
@@ -231,13 +231,13 @@ static int prepare_add(const struct ctl_args *args, struct tt_err *err)
     return tt_host_port_check(change->peer_address, err);
 }
 
-static void report_add(const struct change *change, const struct census *census)
+static void report_add(const struct change *change, const struct membership *membership)
 {
     ctl_print("%s added as a non-voting member with id %lld\n"
 "next: on its host, with an empty data directory, run\n"
 "  tuttid server --name %s --data-dir DIR --peer-listen %s \\\n    --join https://HOST:PORT --cert … --key … --ca …\n"
 "then: tuttictl cluster promote %s\n",
-              change->name, (long long)tt_json_get_i64(census->member, "id", 0), change->name,
+              change->name, (long long)tt_json_get_i64(membership->member, "id", 0), change->name,
               change->peer_address, change->name);
 }
 
@@ -246,10 +246,10 @@ static int run_add(const struct ctl_args *args, struct tt_err *err)
     return run(args, report_add, err);
 }
 
-static void report_promote(const struct change *change, const struct census *census)
+static void report_promote(const struct change *change, const struct membership *membership)
 {
     ctl_print("%s promoted to voter\n", change->name);
-    print_census(census);
+    print_fault_tolerance(membership);
 }
 
 static int run_promote(const struct ctl_args *args, struct tt_err *err)
@@ -257,12 +257,12 @@ static int run_promote(const struct ctl_args *args, struct tt_err *err)
     return run(args, report_promote, err);
 }
 
-static void report_remove(const struct change *change, const struct census *census)
+static void report_remove(const struct change *change, const struct membership *membership)
 {
     ctl_print(
         "%s removed from the cluster and its certificate revoked; stop it and delete its data directory\n",
         change->name);
-    print_census(census);
+    print_fault_tolerance(membership);
 }
 
 static int run_remove(const struct ctl_args *args, struct tt_err *err)
@@ -270,11 +270,11 @@ static int run_remove(const struct ctl_args *args, struct tt_err *err)
     return run(args, report_remove, err);
 }
 
-static void report_transfer(const struct change *change, const struct census *census)
+static void report_transfer(const struct change *change, const struct membership *membership)
 {
     (void)change;
-    if (census->leader.len > 0) {
-        ctl_print("leadership transferred to %.*s\n", TT_STR_ARG(census->leader));
+    if (membership->leader.len > 0) {
+        ctl_print("leadership transferred to %.*s\n", TT_STR_ARG(membership->leader));
     } else {
         ctl_print("leadership transferred\n");
     }
@@ -285,11 +285,11 @@ static int run_transfer(const struct ctl_args *args, struct tt_err *err)
     return run(args, report_transfer, err);
 }
 
-static void report_snapshot(const struct change *change, const struct census *census)
+static void report_snapshot(const struct change *change, const struct membership *membership)
 {
     (void)change;
     ctl_print("snapshot created on %.*s\n",
-              TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(census->answer.doc), "self")));
+              TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(membership->response.doc), "self")));
 }
 
 static int run_snapshot(const struct ctl_args *args, struct tt_err *err)

@@ -47,13 +47,13 @@ static int write_site(struct tt_buf *body, const char *name, const char *labels,
 
 /* Creates the Site if it does not exist. Labels are rejected for an existing Site, whose current
  * labels already determine placement. */
-static int make_site(struct ctl_session *session, const char *name, const char *labels,
+static int create_site(struct ctl_session *session, const char *name, const char *labels,
                      struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     TT_AUTO_BUF struct tt_buf body;
-    struct tt_err own;
-    tt_err_init(&own);
+    struct tt_err cause;
+    tt_err_init(&cause);
     tt_buf_init(&body, BODY_SIZE_MAX);
     int r = write_site(&body, name, labels, err);
     if (r != TT_OK) {
@@ -62,20 +62,20 @@ static int make_site(struct ctl_session *session, const char *name, const char *
     const struct ctl_request request = {.method = "POST",
                                         .path = TT_STR("/apis/site.tutti.dev/v1/sites"),
                                         .body = tt_buf_view(&body)};
-    r = ctl_ask(session, &request, &answer, &own);
-    if (answer.status == 409 && labels == NULL) {
+    r = ctl_send_json(session, &request, &response, &cause);
+    if (response.status == 409 && labels == NULL) {
         return TT_OK;
     }
     if (r != TT_OK && err != NULL) {
-        *err = own;
+        *err = cause;
     }
-    return answer.status == 409 ? TT_WRAP(err, r, "--labels can only be set on a new Site") : r;
+    return response.status == 409 ? TT_WRAP(err, r, "--labels can only be set on a new Site") : r;
 }
 
-static int make_token(struct ctl_session *session, const char *name, uint64_t ttl_s,
+static int create_token(struct ctl_session *session, const char *name, uint64_t ttl_s,
                       struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
     tt_buf_init(&body, BODY_SIZE_MAX);
@@ -87,9 +87,9 @@ static int make_token(struct ctl_session *session, const char *name, uint64_t tt
     tt_json_object_end(&w);
     const struct ctl_request request = {
         .method = "POST", .path = TT_STR("/tutti/v1/tokens"), .body = tt_buf_view(&body)};
-    int r = ctl_ask(session, &request, &answer, err);
+    int r = ctl_send_json(session, &request, &response, err);
     if (r == TT_OK) {
-        yyjson_val *root = yyjson_doc_get_root(answer.doc);
+        yyjson_val *root = yyjson_doc_get_root(response.doc);
         ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(root, "token")));
         (void)fprintf(stderr, "single-use token, expires at %.*s; use it with \"tuttictl site join --name %s\"\n",
                       TT_STR_ARG(tt_json_get_str(root, "expires")), name);
@@ -106,23 +106,23 @@ static int run_invite(const struct ctl_args *args, struct tt_err *err)
 {
     const struct invite_options *options = args->state;
     struct ctl_session *session = args->session;
-    int r = make_site(session, args->words[0], options->labels, err);
-    return r == TT_OK ? make_token(session, args->words[0], options->ttl_s, err) : r;
+    int r = create_site(session, args->words[0], options->labels, err);
+    return r == TT_OK ? create_token(session, args->words[0], options->ttl_s, err) : r;
 }
 
 static int run_confirm(const struct ctl_args *args, struct tt_err *err)
 {
-    struct tt_str sign = tt_str_c(args->words[1]);
+    struct tt_str hash = tt_str_c(args->words[1]);
     struct tt_str ns;
-    if (!tt_str_cut(&sign, '=', &ns) || ns.len == 0 || sign.len == 0) {
+    if (!tt_str_cut(&hash, '=', &ns) || ns.len == 0 || hash.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "expected NAMESPACE=HASH, as shown in the Placement's Ready condition");
     }
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
 
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
-    TT_AUTO_FREE char *mark = tt_xasprintf("confirm.site.tutti.dev/%.*s", TT_STR_ARG(ns));
+    TT_AUTO_FREE char *annotation = tt_xasprintf("confirm.site.tutti.dev/%.*s", TT_STR_ARG(ns));
     struct tt_json_writer w;
     tt_buf_init(&path, BODY_SIZE_MAX);
     tt_buf_init(&body, BODY_SIZE_MAX);
@@ -132,7 +132,7 @@ static int run_confirm(const struct ctl_args *args, struct tt_err *err)
     tt_json_object(&w, NULL);
     tt_json_object(&w, "metadata");
     tt_json_object(&w, "annotations");
-    tt_json_str(&w, mark, sign);
+    tt_json_str(&w, annotation, hash);
     tt_json_object_end(&w);
     tt_json_object_end(&w);
     tt_json_object_end(&w);
@@ -140,7 +140,7 @@ static int run_confirm(const struct ctl_args *args, struct tt_err *err)
                                         .path = tt_buf_view(&path),
                                         .body = tt_buf_view(&body),
                                         .content_type = "application/merge-patch+json"};
-    return ctl_ask(args->session, &request, &answer, err);
+    return ctl_send_json(args->session, &request, &response, err);
 }
 
 static const struct ctl_option invite_options[] = {

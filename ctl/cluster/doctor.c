@@ -10,20 +10,20 @@
 #include "lib/json/json.h"
 
 enum {
-    BEHIND_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
-    CERTIFICATE_LEFT_S = 6 * 3600,
-    AUTHORITY_LEFT_S = 30 * 24 * 3600,
+    LAG_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
+    CERTIFICATE_WARN_S = 6 * 3600,
+    CA_WARN_S = 30 * 24 * 3600,
 };
 #define DISK_FREE_MIN (UINT64_C(2) << 30)
 
 struct findings {
-    const struct ctl_doctor_facts *facts; /* borrowed */
+    const struct ctl_doctor_input *input; /* borrowed */
     struct tt_buf *text;                  /* borrowed */
     uint32_t count;
 };
 
 static void TT_PRINTF(2, 3)
-found(struct findings *findings, const char *fmt, ...)
+add_finding(struct findings *findings, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -34,7 +34,7 @@ found(struct findings *findings, const char *fmt, ...)
 }
 
 static void TT_PRINTF(2, 3)
-next(struct findings *findings, const char *fmt, ...)
+add_hint(struct findings *findings, const char *fmt, ...)
 {
     va_list args;
     tt_buf_c(findings->text, "  next: ");
@@ -75,138 +75,138 @@ static struct tt_str version_of(struct tt_str metrics)
 
 /* ---- servers ---- */
 
-static void judge_disk(struct findings *findings, struct tt_str name, struct tt_str metrics)
+static void check_disk(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
     uint64_t free_bytes = sample(metrics, "tutti_disk_free_bytes");
     if (sample(metrics, "tutti_disk_pressure") == 1) {
-        found(findings, "%.*s rejects new objects: its disk is nearly full", TT_STR_ARG(name));
+        add_finding(findings, "%.*s rejects new objects: its disk is nearly full", TT_STR_ARG(name));
     } else if (free_bytes > 0 && free_bytes < DISK_FREE_MIN) {
-        found(findings, "%.*s has %" PRIu64 " MiB of free disk space", TT_STR_ARG(name),
+        add_finding(findings, "%.*s has %" PRIu64 " MiB of free disk space", TT_STR_ARG(name),
               free_bytes >> 20);
     } else {
         return;
     }
-    next(findings, "free disk space, but never in the data directory: du -xsh /var/* | sort -h");
+    add_hint(findings, "free disk space, but never in the data directory: du -xsh /var/* | sort -h");
 }
 
-static void judge_authority(struct findings *findings, struct tt_str name, struct tt_str metrics)
+static void check_ca(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
-    uint64_t end_s = sample(metrics, "tutti_ca_expiration_timestamp_seconds");
-    uint64_t now_s = findings->facts->now_s;
-    if (end_s == 0 || end_s > now_s + AUTHORITY_LEFT_S) {
+    uint64_t expiry_s = sample(metrics, "tutti_ca_expiration_timestamp_seconds");
+    uint64_t now_s = findings->input->now_s;
+    if (expiry_s == 0 || expiry_s > now_s + CA_WARN_S) {
         return;
     }
-    found(findings, "the CA that issued the certificate of %.*s expires in %" PRIu64 " days",
-          TT_STR_ARG(name), end_s > now_s ? (end_s - now_s) / (24 * 3600) : 0);
-    next(findings, "docs/ops/joining.md, \"Rotating the CA\"");
+    add_finding(findings, "the CA that issued the certificate of %.*s expires in %" PRIu64 " days",
+          TT_STR_ARG(name), expiry_s > now_s ? (expiry_s - now_s) / (24 * 3600) : 0);
+    add_hint(findings, "docs/ops/joining.md, \"Rotating the CA\"");
 }
 
-static void judge_certificate(struct findings *findings, struct tt_str name, struct tt_str metrics)
+static void check_certificate(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
-    uint64_t end_s = sample(metrics, "tutti_certificate_expiration_timestamp_seconds");
-    uint64_t now_s = findings->facts->now_s;
-    if (end_s == 0 || end_s > now_s + CERTIFICATE_LEFT_S) {
+    uint64_t expiry_s = sample(metrics, "tutti_certificate_expiration_timestamp_seconds");
+    uint64_t now_s = findings->input->now_s;
+    if (expiry_s == 0 || expiry_s > now_s + CERTIFICATE_WARN_S) {
         return;
     }
-    found(findings, "the certificate of %.*s expires in %" PRIu64 " minutes and has not been renewed",
-          TT_STR_ARG(name), end_s > now_s ? (end_s - now_s) / 60 : 0);
-    next(findings, "docs/ops/joining.md, \"Replacing an expired certificate\"");
+    add_finding(findings, "the certificate of %.*s expires in %" PRIu64 " minutes and has not been renewed",
+          TT_STR_ARG(name), expiry_s > now_s ? (expiry_s - now_s) / 60 : 0);
+    add_hint(findings, "docs/ops/joining.md, \"Replacing an expired certificate\"");
 }
 
-static void judge_server(struct findings *findings, yyjson_val *member, struct tt_str metrics)
+static void check_server(struct findings *findings, yyjson_val *member, struct tt_str metrics)
 {
     struct tt_str name = tt_json_get_str(member, "name");
     bool is_reachable = yyjson_get_bool(yyjson_obj_get(member, "reachable"));
     if (metrics.len == 0) {
-        found(findings,
+        add_finding(findings,
               is_reachable ? "the API of %.*s does not respond, although its peers can reach it"
                            : "%.*s does not respond, and its peers cannot reach it",
               TT_STR_ARG(name));
-        next(findings,
+        add_hint(findings,
              is_reachable ? "check that %.*s is reachable from this host, then read the server's log"
                           : "on the host of %.*s: journalctl -u tuttid-server -n 50",
              TT_STR_ARG(is_reachable ? tt_json_get_str(member, "apiAddress") : name));
         return;
     }
-    uint64_t commit = (uint64_t)tt_json_get_i64(findings->facts->status, "commitIndex", 0);
+    uint64_t commit = (uint64_t)tt_json_get_i64(findings->input->status, "commitIndex", 0);
     uint64_t applied = sample(metrics, "tutti_raft_applied_index");
     if (!is_reachable) {
-        found(findings, "%.*s is running, but the leader cannot reach its peer port", TT_STR_ARG(name));
-        next(findings, "check that the other servers can reach %.*s",
+        add_finding(findings, "%.*s is running, but the leader cannot reach its peer port", TT_STR_ARG(name));
+        add_hint(findings, "check that the other servers can reach %.*s",
              TT_STR_ARG(tt_json_get_str(member, "peerAddress")));
-    } else if (commit > applied + BEHIND_MAX) {
-        found(findings, "%.*s is %" PRIu64 " entries behind", TT_STR_ARG(name), commit - applied);
-        next(findings, "on its host: iostat -x 1; journalctl -u tuttid-server | grep 'disk space'");
+    } else if (commit > applied + LAG_MAX) {
+        add_finding(findings, "%.*s is %" PRIu64 " entries behind", TT_STR_ARG(name), commit - applied);
+        add_hint(findings, "on its host: iostat -x 1; journalctl -u tuttid-server | grep 'disk space'");
     }
-    judge_disk(findings, name, metrics);
-    judge_certificate(findings, name, metrics);
-    judge_authority(findings, name, metrics);
+    check_disk(findings, name, metrics);
+    check_certificate(findings, name, metrics);
+    check_ca(findings, name, metrics);
 }
 
 /* ---- the cluster ---- */
 
-struct census {
-    uint32_t voters, fine;  /* healthy: responds, and the leader reaches it */
+struct summary {
+    uint32_t voters, healthy;  /* healthy: responds, and the leader reaches it */
     uint64_t level;         /* highest common feature level; 0 if unknown */
-    struct tt_str versions; /* the last version seen */
-    bool differ;            /* the members run different versions */
+    struct tt_str version; /* the last version seen */
+    bool has_version_skew;            /* the members run different versions */
 };
 
-static void count(const struct ctl_doctor_facts *facts, struct census *census)
+static void summarize(const struct ctl_doctor_input *input, struct summary *summary)
 {
     yyjson_val *member;
     size_t i, n;
-    census->level = UINT64_MAX;
-    yyjson_arr_foreach(yyjson_obj_get(facts->status, "members"), i, n, member)
+    summary->level = UINT64_MAX;
+    yyjson_arr_foreach(yyjson_obj_get(input->status, "members"), i, n, member)
     {
-        struct tt_str version = version_of(facts->metrics[i]);
+        struct tt_str version = version_of(input->metrics[i]);
         uint64_t level = (uint64_t)tt_json_get_i64(member, "featureLevel", 0);
         bool is_voter = tt_str_eq_c(tt_json_get_str(member, "role"), "voter");
-        census->voters += is_voter;
-        census->fine += is_voter && facts->metrics[i].len > 0 &&
+        summary->voters += is_voter;
+        summary->healthy += is_voter && input->metrics[i].len > 0 &&
                         yyjson_get_bool(yyjson_obj_get(member, "reachable"));
-        census->level = level < census->level ? level : census->level;
-        if (version.len > 0 && census->versions.len > 0 && !tt_str_eq(version, census->versions)) {
-            census->differ = true;
+        summary->level = level < summary->level ? level : summary->level;
+        if (version.len > 0 && summary->version.len > 0 && !tt_str_eq(version, summary->version)) {
+            summary->has_version_skew = true;
         }
-        census->versions = version.len > 0 ? version : census->versions;
+        summary->version = version.len > 0 ? version : summary->version;
     }
 }
 
-static void judge_cluster(struct findings *findings, const struct census *census)
+static void check_quorum(struct findings *findings, const struct summary *summary)
 {
-    yyjson_val *status = findings->facts->status;
-    uint32_t needed = census->voters / 2 + 1;
+    yyjson_val *status = findings->input->status;
+    uint32_t needed = summary->voters / 2 + 1;
     if (tt_json_get_str(status, "leader").len == 0) {
-        found(findings, "the cluster has no leader and cannot accept writes");
-        next(findings,
+        add_finding(findings, "the cluster has no leader and cannot accept writes");
+        add_hint(findings,
              "start servers until %" PRIu32 " of %" PRIu32 " can reach each other; if they are permanently lost, see docs/ops/recovery.md",
-             needed, census->voters);
-    } else if (census->voters > 1 && census->fine <= needed) {
-        found(findings, "the cluster will lose quorum if one more server fails");
-        next(findings, census->fine < census->voters
+             needed, summary->voters);
+    } else if (summary->voters > 1 && summary->healthy <= needed) {
+        add_finding(findings, "the cluster will lose quorum if one more server fails");
+        add_hint(findings, summary->healthy < summary->voters
                            ? "restore the servers listed below, and do not restart any others"
                            : "add a third server: docs/ops/joining.md");
     }
 }
 
-static void judge_versions(struct findings *findings, const struct census *census)
+static void check_versions(struct findings *findings, const struct summary *summary)
 {
-    uint64_t level = (uint64_t)tt_json_get_i64(findings->facts->status, "featureLevel", 0);
-    if (census->differ) {
-        found(findings, "the servers run different versions: an upgrade is incomplete");
-        next(findings, "resume the upgrade: ansible-playbook -i INVENTORY playbooks/site.yml");
-    } else if (census->level > level && census->level != UINT64_MAX && level > 0) {
-        found(findings, "all servers support feature level %" PRIu64 ", but the cluster uses %" PRIu64,
-              census->level, level);
-        next(findings,
+    uint64_t level = (uint64_t)tt_json_get_i64(findings->input->status, "featureLevel", 0);
+    if (summary->has_version_skew) {
+        add_finding(findings, "the servers run different versions: an upgrade is incomplete");
+        add_hint(findings, "resume the upgrade: ansible-playbook -i INVENTORY playbooks/site.yml");
+    } else if (summary->level > level && summary->level != UINT64_MAX && level > 0) {
+        add_finding(findings, "all servers support feature level %" PRIu64 ", but the cluster uses %" PRIu64,
+              summary->level, level);
+        add_hint(findings,
              "tuttictl cluster finalize-upgrade, once you no longer need to roll back");
     }
 }
 
 /* ---- nodes ---- */
 
-static void judge_node(struct findings *findings, yyjson_val *node)
+static void check_node(struct findings *findings, yyjson_val *node)
 {
     struct tt_str name = tt_json_get_str(node, "metadata.name");
     yyjson_val *condition;
@@ -215,30 +215,30 @@ static void judge_node(struct findings *findings, yyjson_val *node)
     {
         if (tt_str_eq_c(tt_json_get_str(condition, "type"), "Ready") &&
             !tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
-            found(findings, "node %.*s is not ready: %.*s", TT_STR_ARG(name),
+            add_finding(findings, "node %.*s is not ready: %.*s", TT_STR_ARG(name),
                   TT_STR_ARG(tt_json_get_str(condition, "message")));
-            next(findings, "tuttictl why node/%.*s; on the node: journalctl -u tuttid-agent -n 50",
+            add_hint(findings, "tuttictl why node/%.*s; on the node: journalctl -u tuttid-agent -n 50",
                  TT_STR_ARG(name));
         }
     }
 }
 
-uint32_t ctl_doctor_write(const struct ctl_doctor_facts *facts, struct tt_buf *text)
+uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *text)
 {
-    struct findings findings = {facts, text, 0};
-    struct census census = {0};
+    struct findings findings = {input, text, 0};
+    struct summary summary = {0};
     yyjson_val *value;
     size_t i, n;
-    count(facts, &census);
-    judge_cluster(&findings, &census);
-    yyjson_arr_foreach(yyjson_obj_get(facts->status, "members"), i, n, value)
+    summarize(input, &summary);
+    check_quorum(&findings, &summary);
+    yyjson_arr_foreach(yyjson_obj_get(input->status, "members"), i, n, value)
     {
-        judge_server(&findings, value, facts->metrics[i]);
+        check_server(&findings, value, input->metrics[i]);
     }
-    judge_versions(&findings, &census);
-    yyjson_arr_foreach(facts->nodes, i, n, value)
+    check_versions(&findings, &summary);
+    yyjson_arr_foreach(input->nodes, i, n, value)
     {
-        judge_node(&findings, value);
+        check_node(&findings, value);
     }
     return findings.count;
 }

@@ -11,13 +11,13 @@
 
 #include "base/buf.h"
 
-struct ctl_doctor_facts {
+struct ctl_doctor_input {
     yyjson_val *status;           /* /tutti/v1/cluster, from the leader if any */
     const struct tt_str *metrics; /* /metrics per member; empty: no response */
     yyjson_val *nodes;            /* items of /api/v1/nodes; NULL if unavailable */
     uint64_t now_s;               /* Unix time */
 };
 /* Appends the findings to `text`, most severe first, and returns their number. */
-uint32_t ctl_doctor_write(const struct ctl_doctor_facts *facts, struct tt_buf *text);
+uint32_t ctl_doctor_write(const struct ctl_doctor_input *input, struct tt_buf *text);
 
 #endif

@@ -6,11 +6,11 @@
 #include "lib/json/json.h"
 
 #define CLUSTER_PATH TT_STR("/tutti/v1/cluster")
-enum { QUICK_S = 2 };
+enum { PROBE_TIMEOUT_S = 2 };
 
 struct best {
     struct ctl_session *session; /* owned; connected to the best server so far */
-    struct ctl_answer status;    /* owned; that server's cluster status */
+    struct ctl_response status;    /* owned; that server's cluster status */
 };
 
 static struct tt_str leader_address(yyjson_val *root)
@@ -33,28 +33,28 @@ static bool is_leader(yyjson_val *root)
 }
 
 /* Replaces *best and returns true if the server at `address` responds and knows a leader. */
-static bool ask_at(const struct ctl_common *common, struct tt_str address, struct best *best)
+static bool try_server(const struct ctl_common *common, struct tt_str address, struct best *best)
 {
     TT_AUTO(ctl_session) session = NULL;
-    struct ctl_answer status = {0};
+    struct ctl_response status = {0};
     struct ctl_common quick = *common;
-    quick.timeout_s = QUICK_S;
-    bool knows = ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
+    quick.timeout_s = PROBE_TIMEOUT_S;
+    bool has_leader = ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
                  ctl_get(session, CLUSTER_PATH, &status, NULL) == TT_OK &&
                  tt_json_get_str(yyjson_doc_get_root(status.doc), "leader").len > 0;
     ctl_session_free(TT_TAKE(session)); /* its timeout is too short for later requests */
-    if (!knows || ctl_session_open_at(common, address, &session, NULL) != TT_OK) {
-        ctl_answer_fini(&status);
+    if (!has_leader || ctl_session_open_at(common, address, &session, NULL) != TT_OK) {
+        ctl_response_fini(&status);
         return false;
     }
     ctl_session_free(best->session);
-    ctl_answer_fini(&best->status);
+    ctl_response_fini(&best->status);
     best->session = TT_TAKE(session);
     best->status = status;
     return true;
 }
 
-static void ask_others(const struct ctl_common *common, struct best *best)
+static void try_other_servers(const struct ctl_common *common, struct best *best)
 {
     const struct tt_kubeconfig *config = ctl_session_kubeconfig(best->session);
     char *addresses[TT_ENDPOINTS_MAX];
@@ -67,13 +67,13 @@ static void ask_others(const struct ctl_common *common, struct best *best)
     }
     bool found = false;
     for (uint32_t i = 0; i < count; i++) {
-        found = found || ask_at(common, tt_str_c(addresses[i]), best);
+        found = found || try_server(common, tt_str_c(addresses[i]), best);
         tt_free(addresses[i]);
     }
 }
 
 int ctl_leader_open(const struct ctl_common *common, struct ctl_session **ret_session,
-                    struct ctl_answer *ret_status, struct tt_err *err)
+                    struct ctl_response *ret_status, struct tt_err *err)
 {
     struct best best = {.session = NULL};
     int r = ctl_session_open(common, &best.session, err);
@@ -82,18 +82,18 @@ int ctl_leader_open(const struct ctl_common *common, struct ctl_session **ret_se
     }
     if (r != TT_OK) {
         ctl_session_free(best.session);
-        ctl_answer_fini(&best.status);
+        ctl_response_fini(&best.status);
         return r;
     }
     yyjson_val *root = yyjson_doc_get_root(best.status.doc);
     if (tt_json_get_str(root, "leader").len == 0) {
-        ask_others(common, &best);
+        try_other_servers(common, &best);
         root = yyjson_doc_get_root(best.status.doc);
     }
     if (!is_leader(root)) {
         TT_AUTO_FREE char *address = tt_str_xdup(leader_address(root));
         if (address[0] != '\0') {
-            (void)ask_at(common, tt_str_c(address), &best); /* on failure, keep the current server */
+            (void)try_server(common, tt_str_c(address), &best); /* on failure, keep the current server */
         }
     }
     *ret_session = best.session;

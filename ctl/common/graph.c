@@ -21,7 +21,7 @@ struct node {
     unsigned column;    /* position within the row */
 };
 struct graph {
-    const struct ctl_graph_words *words; /* borrowed */
+    const struct ctl_graph_headers *headers; /* borrowed */
     struct node *nodes;     /* owned; dependencies first, as in a plan */
     size_t count;
     unsigned columns, rows; /* size of the layout */
@@ -105,13 +105,13 @@ static const char *colour_of(const struct node *node)
 
 static void write_table(const struct graph *graph, struct tt_buf *text)
 {
-    const struct ctl_graph_words *words = graph->words;
-    TT_AUTO(ctl_table) table = ctl_table_new(words->mark != NULL ? 4 : 3);
-    ctl_table_c(table, words->node);
-    ctl_table_c(table, words->kind);
-    ctl_table_c(table, words->needs);
-    if (words->mark != NULL) {
-        ctl_table_c(table, words->mark);
+    const struct ctl_graph_headers *headers = graph->headers;
+    TT_AUTO(ctl_table) table = ctl_table_new(headers->mark != NULL ? 4 : 3);
+    ctl_table_c(table, headers->node);
+    ctl_table_c(table, headers->kind);
+    ctl_table_c(table, headers->needs);
+    if (headers->mark != NULL) {
+        ctl_table_c(table, headers->mark);
     }
     for (size_t i = 0; i < graph->count; i++) {
         const struct node *node = &graph->nodes[i];
@@ -130,7 +130,7 @@ static void write_table(const struct graph *graph, struct tt_buf *text)
             tt_buf_printf(&cell, "%s%.*s", at > 0 ? ", " : "", TT_STR_ARG(tt_json_str_of(need)));
         }
         ctl_table_cell(table, cell.len > 0 ? tt_buf_view(&cell) : TT_STR("-"));
-        if (words->mark != NULL) {
+        if (headers->mark != NULL) {
             ctl_table_cell(table, mark.len > 0 ? mark : TT_STR("-"));
         }
     }
@@ -194,7 +194,7 @@ static unsigned y_of(const struct node *node)
     return GAP_Y / 2 + node->row * (BOX_HEIGHT + GAP_Y);
 }
 
-static void draw_lines(const struct graph *graph, const struct node *node, struct tt_buf *text)
+static void draw_edges(const struct graph *graph, const struct node *node, struct tt_buf *text)
 {
     yyjson_val *need;
     size_t i, n;
@@ -230,7 +230,7 @@ static void write_svg(const struct graph *graph, struct tt_buf *text)
                   "font-family=\"sans-serif\" font-size=\"13\">\n",
                   GAP_X + graph->columns * (BOX_WIDTH + GAP_X), graph->rows * (BOX_HEIGHT + GAP_Y));
     for (size_t i = 0; i < graph->count; i++) {
-        draw_lines(graph, &graph->nodes[i], text);
+        draw_edges(graph, &graph->nodes[i], text);
     }
     for (size_t i = 0; i < graph->count; i++) {
         const struct node *node = &graph->nodes[i];
@@ -251,33 +251,33 @@ static void write_svg(const struct graph *graph, struct tt_buf *text)
 static const struct {
     const char *name;
     void (*write)(const struct graph *graph, struct tt_buf *text);
-} forms[] = {{"text", write_table}, {"dot", write_dot}, {"svg", write_svg}};
+} formats[] = {{"text", write_table}, {"dot", write_dot}, {"svg", write_svg}};
 
-int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_words *words, const char *form,
+int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_buf *text, struct tt_err *err)
 {
-    struct graph graph = {.words = words};
-    size_t at = 0, count = sizeof forms / sizeof forms[0];
-    while (at < count && strcmp(forms[at].name, form) != 0) {
+    struct graph graph = {.headers = headers};
+    size_t at = 0, count = sizeof formats / sizeof formats[0];
+    while (at < count && strcmp(formats[at].name, format) != 0) {
         at++;
     }
     if (at == count) {
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be text, dot or svg", form);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid output format \"%s\": must be text, dot or svg", format);
     }
     int r = read_graph(nodes, &graph, err);
     if (r == TT_OK) {
-        forms[at].write(&graph, text);
+        formats[at].write(&graph, text);
     }
     tt_free(graph.nodes);
     return r;
 }
 
-int ctl_graph_print(yyjson_val *nodes, const struct ctl_graph_words *words, const char *form,
+int ctl_graph_print(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TEXT_SIZE_MAX);
-    int r = ctl_graph_write(nodes, words, form, &text, err);
+    int r = ctl_graph_write(nodes, headers, format, &text, err);
     if (r == TT_OK) {
         ctl_print_buf(&text);
     }

@@ -15,15 +15,15 @@
 #include "base/buf.h"
 
 /* Column headers of the table format. */
-struct ctl_graph_words {
+struct ctl_graph_headers {
     const char *node, *kind, *needs;
     const char *mark;                /* optional fourth column; NULL omits it */
 };
 /* ctl_graph_write appends the graph to `text` in the given format. ctl_graph_print writes it to
  * standard output. */
-int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_words *words, const char *form,
+int ctl_graph_write(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_buf *text, struct tt_err *err) TT_MUST_USE;
-int ctl_graph_print(yyjson_val *nodes, const struct ctl_graph_words *words, const char *form,
+int ctl_graph_print(yyjson_val *nodes, const struct ctl_graph_headers *headers, const char *format,
                     struct tt_err *err) TT_MUST_USE;
 
 #endif

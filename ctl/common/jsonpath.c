@@ -7,14 +7,14 @@
 enum { RANGES_MAX = 8, VALUES_MAX = 1000000, MEMORY_MAX = 256 << 20 };
 
 /* The state of one template or path evaluation. */
-struct filling {
+struct renderer {
     struct tt_arena *arena; /* owned; holds the document, paths and matches */
     size_t budget;          /* number of values that may still be visited */
     struct tt_buf *buf;     /* borrowed; receives the output */
     struct tt_err *err;     /* borrowed; may be NULL */
 };
 
-static int begin(struct filling *f, yyjson_val *root, yyjson_mut_val **ret_root)
+static int begin(struct renderer *f, yyjson_val *root, yyjson_mut_val **ret_root)
 {
     yyjson_mut_doc *doc = NULL;
     f->arena = tt_arena_new(16 << 10, MEMORY_MAX);
@@ -25,7 +25,7 @@ static int begin(struct filling *f, yyjson_val *root, yyjson_mut_val **ret_root)
 }
 
 /* Parses a path. As in kubectl, the root and the first dot are optional: "$.a", "@", ".", "a.b". */
-static int parse(struct filling *f, struct tt_str path, const struct tt_json_path **ret)
+static int parse(struct renderer *f, struct tt_str path, const struct tt_json_path **ret)
 {
     struct tt_str rest = path;
     if (tt_str_starts(rest, TT_STR("$")) || tt_str_starts(rest, TT_STR("@"))) {
@@ -50,10 +50,10 @@ static void write_value(struct tt_buf *buf, yyjson_mut_val *val)
     }
 }
 
-int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool *ret_is_there,
+int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool *ret_exists,
                  struct tt_err *err)
 {
-    struct filling f = {.buf = buf, .err = err};
+    struct renderer f = {.buf = buf, .err = err};
     struct tt_str inside = path;
     const struct tt_json_path *parsed = NULL;
     yyjson_mut_val *from = NULL;
@@ -70,7 +70,7 @@ int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool 
                     TT_STR_ARG(path));
     }
     yyjson_mut_val *val = r == TT_OK ? tt_json_path_get(parsed, from) : NULL;
-    *ret_is_there = val != NULL;
+    *ret_exists = val != NULL;
     if (val != NULL) {
         write_value(buf, val);
     }
@@ -80,7 +80,7 @@ int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool 
 
 /* ---- templates ---- */
 
-static int find_values(struct filling *f, yyjson_mut_val *root, struct tt_str path,
+static int find_values(struct renderer *f, yyjson_mut_val *root, struct tt_str path,
                        struct tt_json_found *ret)
 {
     const struct tt_json_path *parsed = NULL;
@@ -92,7 +92,7 @@ static int find_values(struct filling *f, yyjson_mut_val *root, struct tt_str pa
 
 /* Splits "HEAD['a','b.c']TAIL" into its three parts. Returns false if the path has no such
  * union. */
-static bool cut_names(struct tt_str path, struct tt_str *ret_head, struct tt_str *ret_names,
+static bool cut_union(struct tt_str path, struct tt_str *ret_head, struct tt_str *ret_names,
                       struct tt_str *ret_tail)
 {
     size_t begin = 0;
@@ -121,20 +121,20 @@ static bool cut_names(struct tt_str path, struct tt_str *ret_head, struct tt_str
 }
 
 /* Appends the matches of `path`. As in kubectl, ['a','b.c'] evaluates .a and then .b.c. */
-static int write_values(struct filling *f, yyjson_mut_val *root, struct tt_str path, bool is_first)
+static int write_values(struct renderer *f, yyjson_mut_val *root, struct tt_str path, bool is_first)
 {
     struct tt_str head, names, tail, name;
     int r = TT_OK;
-    if (cut_names(path, &head, &names, &tail)) {
+    if (cut_union(path, &head, &names, &tail)) {
         while (r == TT_OK && tt_str_cut(&names, ',', &name)) {
             size_t before = f->buf->len;
             name = tt_str_trim(name);
             bool is_quoted = name.len > 2 && name.ptr[0] == '\'' && name.ptr[name.len - 1] == '\'';
-            char *way = is_quoted
+            char *expanded = is_quoted
                             ? tt_arena_printf(f->arena, "%.*s.%.*s%.*s", TT_STR_ARG(head),
                                               (int)name.len - 2, name.ptr + 1, TT_STR_ARG(tail))
                             : NULL;
-            r = way != NULL ? write_values(f, root, tt_str_c(way), is_first)
+            r = expanded != NULL ? write_values(f, root, tt_str_c(expanded), is_first)
                             : TT_FAIL(f->err, TT_EBADREQUEST, "JSONPath \"%.*s\": expected a quoted name",
                                       TT_STR_ARG(path));
             is_first = is_first && f->buf->len == before;
@@ -213,24 +213,24 @@ static int cut_body(struct tt_str *rest, struct tt_str *ret_body, struct tt_err 
     return TT_OK;
 }
 
-static int fill(struct filling *f, yyjson_mut_val *root, struct tt_str text, int depth);
+static int render(struct renderer *f, yyjson_mut_val *root, struct tt_str text, int depth);
 
-static int fill_range(struct filling *f, yyjson_mut_val *root, struct tt_str path,
+static int render_range(struct renderer *f, yyjson_mut_val *root, struct tt_str path,
                       struct tt_str body, int depth)
 {
     struct tt_json_found values = {.count = 0};
     int r = depth < RANGES_MAX ? find_values(f, root, path, &values)
                                : TT_FAIL(f->err, TT_EBADREQUEST, "ranges are nested too deeply");
     for (size_t i = 0; r == TT_OK && i < values.count; i++) {
-        r = fill(f, values.items[i], body, depth + 1);
+        r = render(f, values.items[i], body, depth + 1);
     }
     if (r == TT_OK && root == NULL) {
-        r = fill(f, NULL, body, depth + 1); /* validation only */
+        r = render(f, NULL, body, depth + 1); /* validation only */
     }
     return r;
 }
 
-static int fill(struct filling *f, yyjson_mut_val *root, struct tt_str text, int depth)
+static int render(struct renderer *f, yyjson_mut_val *root, struct tt_str text, int depth)
 {
     struct tt_str rest = text;
     int r = TT_OK;
@@ -247,7 +247,7 @@ static int fill(struct filling *f, yyjson_mut_val *root, struct tt_str text, int
             write_quoted(tt_str(tag.ptr + 1, tag.len - 2), f->buf);
         } else if (tt_str_starts(tag, TT_STR("range "))) {
             r = cut_body(&rest, &body, f->err);
-            r = r == TT_OK ? fill_range(f, root, tt_str_trim(tt_str_skip(tag, 6)), body, depth) : r;
+            r = r == TT_OK ? render_range(f, root, tt_str_trim(tt_str_skip(tag, 6)), body, depth) : r;
         } else if (tt_str_eq_c(tag, "end") || tag.len == 0) {
             return TT_FAIL(f->err, TT_EBADREQUEST, "{%.*s} at a place where nothing begins",
                            TT_STR_ARG(tag));
@@ -260,10 +260,10 @@ static int fill(struct filling *f, yyjson_mut_val *root, struct tt_str text, int
 
 int ctl_template(yyjson_val *root, struct tt_str text, struct tt_buf *buf, struct tt_err *err)
 {
-    struct filling f = {.buf = buf, .err = err};
+    struct renderer f = {.buf = buf, .err = err};
     yyjson_mut_val *from = NULL;
     int r = begin(&f, root, &from);
-    r = r == TT_OK ? fill(&f, from, text, 0) : r;
+    r = r == TT_OK ? render(&f, from, text, 0) : r;
     if (r == TT_OK && !tt_buf_ok(buf)) {
         r = TT_FAIL(err, TT_ETOOLARGE, "the output is too large");
     }

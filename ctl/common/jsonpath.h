@@ -14,7 +14,7 @@
 
 /* Appends the single value that `path` selects; strings are written without quotes. Sets
  * *ret_exists to false if nothing matches. If `root` is NULL, only validates the path. */
-int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool *ret_is_there,
+int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool *ret_exists,
                  struct tt_err *err) TT_MUST_USE;
 /* Renders the template `text` against `root` as kubectl's -o jsonpath does: multiple matches are
  * separated by spaces, objects and lists are written as JSON, and missing values produce no output.

@@ -10,7 +10,7 @@ enum { PAGE_SIZE = 500, TOKEN_SIZE_MAX = 16 << 10 };
 static int list_page(struct ctl_session *session, const struct ctl_listing *listing,
                      struct tt_buf *token, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, listing->path.len + 2 * TOKEN_SIZE_MAX);
     tt_buf_printf(&path, "%.*slimit=%d", TT_STR_ARG(listing->path), PAGE_SIZE);
@@ -19,8 +19,8 @@ static int list_page(struct ctl_session *session, const struct ctl_listing *list
     }
     const struct ctl_request request = {
         .method = "GET", .path = tt_buf_view(&path), .accept = listing->accept};
-    int r = ctl_ask(session, &request, &answer, err);
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    int r = ctl_send_json(session, &request, &response, err);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     r = r == TT_OK ? listing->page(listing->ctx, root, err) : r;
     tt_buf_reset(token);
     if (r == TT_OK) {
@@ -43,43 +43,43 @@ int ctl_list_pages(struct ctl_session *session, const struct ctl_listing *listin
 
 /* ---- merging pages ---- */
 
-struct joining {
+struct merge {
     yyjson_mut_doc *doc;   /* owned; its root is the first page */
     yyjson_mut_val *items; /* the root's items; NULL before the first page */
 };
 
-static int join_page(void *ctx, yyjson_val *root, struct tt_err *err)
+static int merge_page(void *ctx, yyjson_val *root, struct tt_err *err)
 {
-    struct joining *joining = ctx;
+    struct merge *merge = ctx;
     yyjson_val *item;
     size_t index, count;
-    if (joining->items == NULL) {
-        yyjson_mut_val *first = yyjson_val_mut_copy(joining->doc, root);
-        yyjson_mut_doc_set_root(joining->doc, first);
+    if (merge->items == NULL) {
+        yyjson_mut_val *first = yyjson_val_mut_copy(merge->doc, root);
+        yyjson_mut_doc_set_root(merge->doc, first);
         (void)tt_json_remove_path(first, "metadata.continue"); /* absent if this is the only page */
         (void)tt_json_remove_path(first, "metadata.remainingItemCount");
-        joining->items = yyjson_mut_obj_get(first, "items");
-        return joining->items != NULL ? TT_OK : TT_FAIL(err, TT_EPROTO, "the response is not a list");
+        merge->items = yyjson_mut_obj_get(first, "items");
+        return merge->items != NULL ? TT_OK : TT_FAIL(err, TT_EPROTO, "the response is not a list");
     }
     yyjson_arr_foreach(yyjson_obj_get(root, "items"), index, count, item)
     {
-        if (!yyjson_mut_arr_append(joining->items, yyjson_val_mut_copy(joining->doc, item))) {
+        if (!yyjson_mut_arr_append(merge->items, yyjson_val_mut_copy(merge->doc, item))) {
             return TT_FAIL(err, TT_ETOOLARGE, "the list is too large");
         }
     }
     return TT_OK;
 }
 
-int ctl_list(struct ctl_session *session, struct tt_str path, struct ctl_answer *ret,
+int ctl_list(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
              struct tt_err *err)
 {
-    struct joining joining = {.doc = yyjson_mut_doc_new(NULL)};
-    const struct ctl_listing listing = {.path = path, .page = join_page, .ctx = &joining};
+    struct merge merge = {.doc = yyjson_mut_doc_new(NULL)};
+    const struct ctl_listing listing = {.path = path, .page = merge_page, .ctx = &merge};
     int r = ctl_list_pages(session, &listing, err);
     if (r == TT_OK) {
-        ret->doc = yyjson_mut_doc_imut_copy(joining.doc, NULL);
+        ret->doc = yyjson_mut_doc_imut_copy(merge.doc, NULL);
         r = ret->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the list is too large");
     }
-    yyjson_mut_doc_free(joining.doc);
+    yyjson_mut_doc_free(merge.doc);
     return r;
 }

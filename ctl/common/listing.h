@@ -20,7 +20,7 @@ int ctl_list_pages(struct ctl_session *session, const struct ctl_listing *listin
                    struct tt_err *err) TT_MUST_USE;
 /* Fetches all pages and merges them into one List in ret->doc; ret->body is not set. `path` must
  * end in "?" or "&". */
-int ctl_list(struct ctl_session *session, struct tt_str path, struct ctl_answer *ret,
+int ctl_list(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
              struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -167,12 +167,12 @@ static unsigned lines_in(struct tt_str text, size_t from, size_t to)
 /* Finds the size of the JSON value at the start of `text`, or the offset of a syntax error. */
 static int json_extent(struct tt_str text, size_t *ret_size, size_t *ret_bad_at)
 {
-    yyjson_read_err why;
+    yyjson_read_err read_err;
     yyjson_doc *doc =
         yyjson_read_opts((char *)(uintptr_t)text.ptr, text.len,
-                         YYJSON_READ_STOP_WHEN_DONE | YYJSON_READ_NUMBER_AS_RAW, NULL, &why);
+                         YYJSON_READ_STOP_WHEN_DONE | YYJSON_READ_NUMBER_AS_RAW, NULL, &read_err);
     if (doc == NULL) {
-        *ret_bad_at = why.pos;
+        *ret_bad_at = read_err.pos;
         return TT_EBADREQUEST;
     }
     *ret_size = yyjson_doc_get_read_size(doc);
@@ -199,7 +199,7 @@ static int parse_json(struct ctl_manifest *manifest, struct tt_str text, const c
             return TT_FAIL(err, r, "%s:%u: not JSON", source,
                            line + lines_in(text, begin, begin + bad_at));
         }
-        r = tt_json_parse(manifest->arena, tt_str_head(rest, size), TT_JSON_DUPLICATES_REFUSE, NULL,
+        r = tt_json_parse(manifest->arena, tt_str_head(rest, size), TT_JSON_DUPLICATES_REJECT, NULL,
                           &object.doc, &cause);
         if (r != TT_OK) {
             return TT_FAIL(err, r, "%s:%u: %s", source, object.line, tt_err_cause(&cause));
@@ -348,7 +348,7 @@ static int rank_of(const struct ctl_object *object)
 }
 
 /* Sorts the objects stably so that dependencies come first. */
-static void needs_first(struct ctl_manifest *manifest)
+static void sort_by_rank(struct ctl_manifest *manifest)
 {
     if (manifest->count == 0) {
         return;
@@ -382,7 +382,7 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
                        "%s: no objects found (recognized file extensions are .yaml, .yml and .json)",
                        sources->count > 0 ? sources->items[0] : "-f");
     }
-    needs_first(manifest);
+    sort_by_rank(manifest);
     return TT_OK;
 }
 
@@ -390,7 +390,7 @@ int ctl_manifest_read(struct ctl_manifest *manifest, const struct tt_option_valu
 
 /* Consumes the next segment of *field: a name, or a [key] or [index], which sets
  * *ret_in_brackets. */
-static bool next_part(struct tt_str *field, struct tt_str *ret_part, bool *ret_in_brackets)
+static bool next_segment(struct tt_str *field, struct tt_str *ret_part, bool *ret_in_brackets)
 {
     if (field->len > 0 && field->ptr[0] == '.') {
         *field = tt_str_skip(*field, 1);
@@ -421,7 +421,7 @@ unsigned ctl_object_line(const struct ctl_object *object, struct tt_str field)
     unsigned line = object->line;
     struct tt_str part;
     bool in_brackets = false;
-    while (next_part(&field, &part, &in_brackets)) {
+    while (next_segment(&field, &part, &in_brackets)) {
         uint64_t index = 0;
         bool is_item = in_brackets && yyjson_mut_is_arr(val) && tt_str_to_u64(part, &index);
         val = is_item ? yyjson_mut_arr_get(val, index) : tt_json_member(val, part);

@@ -32,7 +32,7 @@ void ctl_printer_free(struct ctl_printer *printer)
     }
 }
 
-static void head_cell(struct ctl_printer *printer, struct tt_str name)
+static void add_header_cell(struct ctl_printer *printer, struct tt_str name)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 4096);
@@ -76,7 +76,7 @@ static void add_header(struct ctl_printer *printer, yyjson_val *definitions)
     }
     for (size_t i = 0; i < printer->column_count; i++) {
         yyjson_val *column = yyjson_arr_get(definitions, printer->columns[i]);
-        head_cell(printer, tt_json_get_str(column, "name"));
+        add_header_cell(printer, tt_json_get_str(column, "name"));
     }
     if (config->with_labels) {
         ctl_table_c(printer->table, "LABELS");

@@ -8,7 +8,7 @@
 enum { RESOURCES_MAX = 4096, NAME_SIZE_MAX = 128, DISTANCE_MAX = 2 };
 
 struct ctl_resources {
-    struct ctl_answer answers[2]; /* backing storage of the strings */
+    struct ctl_response responses[2]; /* backing storage of the strings */
     struct ctl_resource *items;   /* owned; capacity RESOURCES_MAX */
     size_t count;                 /* excess resources are dropped */
 };
@@ -75,11 +75,11 @@ int ctl_resources_load(struct ctl_session *session, struct ctl_resources **ret, 
     for (size_t i = 0; i < 2; i++) {
         const struct ctl_request request = {
             .method = "GET", .path = tt_str_c(paths[i]), .accept = DISCOVERY};
-        int r = ctl_ask(session, &request, &resources->answers[i], err);
+        int r = ctl_send_json(session, &request, &resources->responses[i], err);
         if (r != TT_OK) {
             return r;
         }
-        read_groups(resources, yyjson_doc_get_root(resources->answers[i].doc));
+        read_groups(resources, yyjson_doc_get_root(resources->responses[i].doc));
     }
     *ret = TT_TAKE(resources);
     return TT_OK;
@@ -88,8 +88,8 @@ int ctl_resources_load(struct ctl_session *session, struct ctl_resources **ret, 
 void ctl_resources_free(struct ctl_resources *resources)
 {
     if (resources != NULL) {
-        ctl_answer_fini(&resources->answers[0]);
-        ctl_answer_fini(&resources->answers[1]);
+        ctl_response_fini(&resources->responses[0]);
+        ctl_response_fini(&resources->responses[1]);
         tt_free(resources->items);
         tt_free(resources);
     }
@@ -134,7 +134,7 @@ static bool has_group(const struct ctl_resource *resource, struct tt_str rest)
 }
 
 /* Returns the Levenshtein distance between two names. */
-static size_t distance(struct tt_str a, struct tt_str b)
+static size_t edit_distance(struct tt_str a, struct tt_str b)
 {
     size_t row[NAME_SIZE_MAX + 1];
     if (a.len > NAME_SIZE_MAX || b.len > NAME_SIZE_MAX) {
@@ -156,14 +156,14 @@ static size_t distance(struct tt_str a, struct tt_str b)
     return row[b.len];
 }
 
-static int unknown(const struct ctl_resources *resources, struct tt_str name, struct tt_err *err)
+static int fail_unknown(const struct ctl_resources *resources, struct tt_str name, struct tt_err *err)
 {
     const struct ctl_resource *nearest = NULL;
     size_t best = DISTANCE_MAX + 1;
     for (size_t i = 0; i < resources->count; i++) {
-        size_t far = distance(name, resources->items[i].plural);
-        if (far < best) {
-            best = far;
+        size_t edits = edit_distance(name, resources->items[i].plural);
+        if (edits < best) {
+            best = edits;
             nearest = &resources->items[i];
         }
     }
@@ -188,7 +188,7 @@ int ctl_resources_find(const struct ctl_resources *resources, struct tt_str name
             return TT_OK;
         }
     }
-    return unknown(resources, name, err);
+    return fail_unknown(resources, name, err);
 }
 
 int ctl_resources_kind(const struct ctl_resources *resources, struct tt_str api_version,

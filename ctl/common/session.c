@@ -30,7 +30,7 @@ static int connect_with(struct ctl_session *session, const struct ctl_common *co
 }
 
 /* Routes all requests through the hub's proxy to `site`. */
-static int lead_to_site(struct tt_kubeconfig *kubeconfig, const char *site, struct tt_err *err)
+static int route_to_site(struct tt_kubeconfig *kubeconfig, const char *site, struct tt_err *err)
 {
     if (kubeconfig->path != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--site: the kubeconfig already points to a site");
@@ -52,7 +52,7 @@ static int load(const struct ctl_common *common, struct ctl_session *session, st
                        "cannot load a kubeconfig (specify --kubeconfig FILE, or create one with \"tuttictl kubeconfig\")");
     }
     if (common->site != NULL) {
-        r = lead_to_site(session->kubeconfig, common->site, err);
+        r = route_to_site(session->kubeconfig, common->site, err);
     }
     session->namespace =
         tt_xstrdup(common->namespace != NULL ? common->namespace : session->kubeconfig->namespace);
@@ -113,11 +113,11 @@ const struct tt_kubeconfig *ctl_session_kubeconfig(const struct ctl_session *ses
     return session->kubeconfig;
 }
 
-void ctl_answer_fini(struct ctl_answer *answer)
+void ctl_response_fini(struct ctl_response *response)
 {
-    yyjson_doc_free(answer->doc);
-    tt_buf_fini(&answer->body);
-    answer->doc = NULL;
+    yyjson_doc_free(response->doc);
+    tt_buf_fini(&response->body);
+    response->doc = NULL;
 }
 
 /* An API call that streams its body to the request's `data` callback. */
@@ -125,20 +125,20 @@ struct stream_call {
     struct tt_api_call call;
     bool (*data)(void *ctx, struct tt_str bytes); /* NULL: collect the body */
     void *ctx;
-    bool is_enough;                               /* `data` returned false; cancellation is expected */
+    bool is_stopped;                               /* `data` returned false; cancellation is expected */
 };
 
 static void on_data(struct tt_api_call *call, struct tt_str bytes)
 {
     struct stream_call *stream = TT_CONTAINER_OF(call, struct stream_call, call);
-    if (!stream->is_enough && !stream->data(stream->ctx, bytes)) {
-        stream->is_enough = true;
+    if (!stream->is_stopped && !stream->data(stream->ctx, bytes)) {
+        stream->is_stopped = true;
         tt_api_call_cancel(call);
     }
 }
 
 /* Overwrites `reason` if the client certificate has expired, which can be detected locally. */
-static void say_ended(const struct tt_kubeconfig *kubeconfig, char *why, size_t why_size)
+static void describe_expiry(const struct tt_kubeconfig *kubeconfig, char *reason, size_t reason_size)
 {
     struct tt_pki_info info;
     char end[TT_TIME_TEXT_SIZE];
@@ -146,11 +146,11 @@ static void say_ended(const struct tt_kubeconfig *kubeconfig, char *why, size_t 
         tt_pki_cert_info(tt_str_c(kubeconfig->cert_pem), &info, NULL) == TT_OK &&
         info.not_after_ms <= tt_clock_wall_ms(tt_clock_real())) {
         (void)tt_time_format(info.not_after_ms, end);
-        (void)snprintf(why, why_size, "certificate expired at %s", end);
+        (void)snprintf(reason, reason_size, "certificate expired at %s", end);
     }
 }
 
-static int explain(const struct ctl_session *session, int r, struct tt_err *err)
+static int add_hint(const struct ctl_session *session, int r, struct tt_err *err)
 {
     const struct tt_endpoint *first = &session->kubeconfig->endpoint[0];
     if (r == TT_EUNAVAILABLE || r == TT_ECLOSED) {
@@ -164,13 +164,13 @@ static int explain(const struct ctl_session *session, int r, struct tt_err *err)
     }
     /* A server that rejects the client certificate sends a TLS alert. Any other TLS failure means
      * that the client could not verify the server. */
-    bool is_refused = r == TT_EUNAUTHORIZED || (err != NULL && strstr(tt_err_cause(err), "alert"));
-    if ((r == TT_ETLS || r == TT_EUNAUTHORIZED) && is_refused) {
-        char why[96] = "revoked, or issued by another cluster";
-        say_ended(session->kubeconfig, why, sizeof why);
+    bool is_rejected = r == TT_EUNAUTHORIZED || (err != NULL && strstr(tt_err_cause(err), "alert"));
+    if ((r == TT_ETLS || r == TT_EUNAUTHORIZED) && is_rejected) {
+        char reason[96] = "revoked, or issued by another cluster";
+        describe_expiry(session->kubeconfig, reason, sizeof reason);
         return TT_WRAP(err, r,
                        "%s:%u rejected the credentials (%s): get new ones with \"tuttictl pki issue\" or \"tuttictl pki join\", or use another --kubeconfig",
-                       first->host, first->port, why);
+                       first->host, first->port, reason);
     }
     if (r == TT_ETLS || r == TT_EUNAUTHORIZED) {
         return TT_WRAP(err, r,
@@ -186,7 +186,7 @@ static void on_warning(struct tt_api_call *call, struct tt_str text)
     (void)fprintf(stderr, "Warning: %.*s\n", TT_STR_ARG(text));
 }
 
-int ctl_send(struct ctl_session *session, const struct ctl_request *request, struct ctl_answer *ret,
+int ctl_send(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
              struct tt_err *err)
 {
     struct stream_call stream = {
@@ -204,20 +204,20 @@ int ctl_send(struct ctl_session *session, const struct ctl_request *request, str
     struct tt_api_result result = {.status = 0};
     struct tt_err cause;
     tt_err_init(&cause);
-    ctl_answer_fini(ret);
+    ctl_response_fini(ret);
     int r = tt_api_blocking_run(session->client, &stream.call, &result, &cause);
     ret->status = result.status;
     ret->body = result.body;
-    if (stream.is_enough && r == TT_ECANCELED) {
+    if (stream.is_stopped && r == TT_ECANCELED) {
         return TT_OK;
     }
     if (r != TT_OK) {
         if (err != NULL) {
             *err = cause;
         }
-        bool is_over = r == TT_ETIMEOUT && request->data != NULL; /* a watch reached its timeout */
-        bool is_unclear = (result.status == 0 && !is_over) || r == TT_EUNAUTHORIZED;
-        return is_unclear ? explain(session, r, err) : r;
+        bool is_watch_end = r == TT_ETIMEOUT && request->data != NULL; /* a watch reached its timeout */
+        bool needs_hint = (result.status == 0 && !is_watch_end) || r == TT_EUNAUTHORIZED;
+        return needs_hint ? add_hint(session, r, err) : r;
     }
     if (result.status < 200 || result.status > 299) {
         return tt_api_status_error(result.status, tt_buf_view(&ret->body), err);
@@ -225,7 +225,7 @@ int ctl_send(struct ctl_session *session, const struct ctl_request *request, str
     return TT_OK;
 }
 
-int ctl_ask(struct ctl_session *session, const struct ctl_request *request, struct ctl_answer *ret,
+int ctl_send_json(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
             struct tt_err *err)
 {
     int r = ctl_send(session, request, ret, err);
@@ -239,9 +239,9 @@ int ctl_ask(struct ctl_session *session, const struct ctl_request *request, stru
                : TT_FAIL(err, TT_EPROTO, "%.*s: the response is not valid JSON", TT_STR_ARG(request->path));
 }
 
-int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_answer *ret,
+int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
             struct tt_err *err)
 {
     const struct ctl_request request = {.method = "GET", .path = path};
-    return ctl_ask(session, &request, ret, err);
+    return ctl_send_json(session, &request, ret, err);
 }

@@ -35,24 +35,24 @@ struct ctl_request {
     bool (*data)(void *ctx, struct tt_str bytes);
     void *ctx;
 };
-struct ctl_answer {
+struct ctl_response {
     int status;         /* HTTP status; 0 if no response arrived */
     struct tt_buf body; /* also set for error responses */
     yyjson_doc *doc;    /* parsed body, set by ctl_send_json; else NULL */
 };
-void ctl_answer_fini(struct ctl_answer *answer); /* accepts a zeroed response */
-static inline void ctl_answer_auto_(struct ctl_answer *answer)
+void ctl_response_fini(struct ctl_response *response); /* accepts a zeroed response */
+static inline void ctl_response_auto_(struct ctl_response *response)
 {
-    ctl_answer_fini(answer);
+    ctl_response_fini(response);
 }
-#define CTL_AUTO_ANSWER __attribute__((cleanup(ctl_answer_auto_)))
+#define CTL_AUTO_RESPONSE __attribute__((cleanup(ctl_response_auto_)))
 /* Sends the request and stores the unparsed response body in `ret`. */
-int ctl_send(struct ctl_session *session, const struct ctl_request *request, struct ctl_answer *ret,
+int ctl_send(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
              struct tt_err *err) TT_MUST_USE;
 /* ctl_send_json sends the request and parses the 2xx response body; ret->doc is never NULL on
  * success. ctl_get does this for a GET of `path`. */
-int ctl_ask(struct ctl_session *session, const struct ctl_request *request, struct ctl_answer *ret,
+int ctl_send_json(struct ctl_session *session, const struct ctl_request *request, struct ctl_response *ret,
             struct tt_err *err) TT_MUST_USE;
-int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_answer *ret,
+int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,
             struct tt_err *err) TT_MUST_USE;
 #endif

@@ -14,7 +14,7 @@
 
 enum {
     SITES_MAX = 10000,
-    ASKED_MAX = 24, /* a server allows 32 per user */
+    CONCURRENCY_MAX = 24, /* a server allows 32 per user */
     TIMEOUT_MS = 1000,
     PAGE_SIZE = 500,
     PATH_SIZE_MAX = 32 << 10,
@@ -28,7 +28,7 @@ struct page {
     yyjson_doc *doc;   /* owned */
 };
 struct site {
-    struct asking *asking;    /* borrowed */
+    struct fanout *fanout;    /* borrowed */
     char *name;               /* owned */
     struct tt_api_call call;  /* the current page or watch request */
     struct tt_buf path;       /* path of `call` */
@@ -37,28 +37,28 @@ struct site {
     struct ctl_events events; /* decodes the watch that follows the list */
     struct tt_buf version;    /* last resourceVersion seen; empty: must list */
     bool is_waiting;          /* resumes at the next tick */
-    bool is_missing;          /* already reported on standard error */
+    bool is_unavailable;          /* already reported on standard error */
     struct tt_err failure;    /* error of the last list; code 0 if none */
 };
-struct asking {
-    const struct ctl_sites_question *question; /* borrowed */
+struct fanout {
+    const struct ctl_sites_query *query; /* borrowed */
     const struct tt_kubeconfig *kubeconfig;    /* borrowed */
     struct tt_loop *loop;                      /* owned; runs on the calling thread */
     struct tt_api_client *client;              /* owned; NULL until opened */
     struct site *sites;                        /* owned */
     size_t count, next;                        /* next: index of the next site to request */
     size_t running;                            /* lists in progress */
-    size_t missing;                            /* number of unavailable sites */
+    size_t unavailable;                            /* number of unavailable sites */
     struct tt_timer tick;                      /* resumes waiting sites while `is_watching` */
-    bool is_following;                         /* the initial lists are complete */
+    bool is_watching;                         /* the initial lists are complete */
     struct tt_err failure;                     /* error from creating the client */
 };
 
 /* ---- listing ---- */
 
-static void answered(struct tt_api_call *call, const struct tt_err *err);
-static void all_listed(struct asking *asking);
-static void listed_again(struct site *site);
+static void on_page(struct tt_api_call *call, const struct tt_err *err);
+static void on_all_listed(struct fanout *fanout);
+static void on_relisted(struct site *site);
 
 /* Writes the site's request path up to where further parameters are appended. */
 static void write_path(struct site *site)
@@ -67,13 +67,13 @@ static void write_path(struct site *site)
     tt_buf_reset(path);
     tt_buf_c(path, "/apis/site.tutti.dev/v1/sites/");
     tt_uri_encode(path, tt_str_c(site->name));
-    tt_buf_printf(path, "/proxy%.*s", TT_STR_ARG(site->asking->question->path));
+    tt_buf_printf(path, "/proxy%.*s", TT_STR_ARG(site->fanout->query->path));
 }
 
 /* Requests the page after the continue token `token`, which is "" for the first page. */
-static int ask_page(struct site *site, struct tt_str token, struct tt_err *err)
+static int request_page(struct site *site, struct tt_str token, struct tt_err *err)
 {
-    const struct ctl_sites_question *question = site->asking->question;
+    const struct ctl_sites_query *query = site->fanout->query;
     struct tt_buf *path = &site->path;
     write_path(site);
     tt_buf_printf(path, "limit=%d", PAGE_SIZE);
@@ -86,26 +86,26 @@ static int ask_page(struct site *site, struct tt_str token, struct tt_err *err)
     }
     site->call = (struct tt_api_call){.method = "GET",
                                       .path = tt_buf_view(path),
-                                      .accept = question->accept,
+                                      .accept = query->accept,
                                       .timeout_ms = TIMEOUT_MS,
-                                      .done = answered,
+                                      .done = on_page,
                                       .ctx = site};
-    return tt_api_call_start(site->asking->client, &site->call, err);
+    return tt_api_call_start(site->fanout->client, &site->call, err);
 }
 
-static void ask_more(struct asking *asking)
+static void start_lists(struct fanout *fanout)
 {
-    while (asking->running < ASKED_MAX && asking->next < asking->count) {
-        struct site *site = &asking->sites[asking->next++];
-        asking->running += ask_page(site, TT_STR(""), &site->failure) == TT_OK;
+    while (fanout->running < CONCURRENCY_MAX && fanout->next < fanout->count) {
+        struct site *site = &fanout->sites[fanout->next++];
+        fanout->running += request_page(site, TT_STR(""), &site->failure) == TT_OK;
     }
-    if (asking->running == 0) {
-        all_listed(asking);
+    if (fanout->running == 0) {
+        on_all_listed(fanout);
     }
 }
 
 /* Stores a page and returns its continue token, which is "" after the last page. */
-static struct tt_str keep_page(struct site *site, struct tt_str text)
+static struct tt_str store_page(struct site *site, struct tt_str text)
 {
     yyjson_doc *doc =
         yyjson_read(text.ptr != NULL ? text.ptr : "", text.len, YYJSON_READ_NUMBER_AS_RAW);
@@ -120,57 +120,57 @@ static struct tt_str keep_page(struct site *site, struct tt_str text)
     return tt_json_get_str(yyjson_doc_get_root(doc), "metadata.continue");
 }
 
-static void answered(struct tt_api_call *call, const struct tt_err *err)
+static void on_page(struct tt_api_call *call, const struct tt_err *err)
 {
     struct site *site = call->ctx;
-    struct asking *asking = site->asking;
+    struct fanout *fanout = site->fanout;
     if (err != NULL) {
         site->failure = *err;
     } else {
-        struct tt_str token = keep_page(site, call->answer);
-        if (token.len > 0 && ask_page(site, token, &site->failure) == TT_OK) {
+        struct tt_str token = store_page(site, call->response);
+        if (token.len > 0 && request_page(site, token, &site->failure) == TT_OK) {
             return;
         }
     }
-    if (asking->is_following) {
-        listed_again(site);
+    if (fanout->is_watching) {
+        on_relisted(site);
         return;
     }
-    asking->running--;
-    ask_more(asking);
+    fanout->running--;
+    start_lists(fanout);
 }
 
 /* ---- reporting ---- */
 
 /* Marks the site as unavailable and reports that once per outage. */
-static void miss(struct site *site, const struct tt_err *why)
+static void mark_unavailable(struct site *site, const struct tt_err *cause)
 {
     char text[1024];
-    if (!site->is_missing) {
-        (void)tt_err_format(why, text, sizeof text); /* truncation is acceptable */
+    if (!site->is_unavailable) {
+        (void)tt_err_format(cause, text, sizeof text); /* truncation is acceptable */
         (void)fprintf(stderr, "site %s is unavailable: %s\n", site->name, text);
-        site->is_missing = true;
-        site->asking->missing++;
+        site->is_unavailable = true;
+        site->fanout->unavailable++;
     }
 }
 
-static void see_again(struct site *site)
+static void mark_available(struct site *site)
 {
-    if (site->is_missing) {
+    if (site->is_unavailable) {
         (void)fprintf(stderr, "site %s is available again\n", site->name);
-        site->is_missing = false;
-        site->asking->missing--;
+        site->is_unavailable = false;
+        site->fanout->unavailable--;
     }
 }
 
-static void tell_site(struct site *site)
+static void deliver_pages(struct site *site)
 {
-    const struct ctl_sites_question *question = site->asking->question;
+    const struct ctl_sites_query *query = site->fanout->query;
     for (const struct page *page = site->pages; page != NULL; page = page->next) {
-        question->page(question->ctx, site->name, yyjson_doc_get_root(page->doc));
+        query->page(query->ctx, site->name, yyjson_doc_get_root(page->doc));
     }
     if (site->failure.code != TT_OK) {
-        miss(site, &site->failure);
+        mark_unavailable(site, &site->failure);
     }
 }
 
@@ -187,7 +187,7 @@ static void free_pages(struct site *site)
 
 /* ---- watching ---- */
 
-static void keep_version(struct site *site, yyjson_val *seen)
+static void record_version(struct site *site, yyjson_val *seen)
 {
     struct tt_str version = tt_json_get_str(seen, "metadata.resourceVersion");
     if (version.len > 0) {
@@ -199,42 +199,42 @@ static void keep_version(struct site *site, yyjson_val *seen)
 static bool on_event(void *ctx, const struct ctl_event *event)
 {
     struct site *site = ctx;
-    const struct ctl_sites_question *question = site->asking->question;
-    keep_version(site, event->object);
-    bool goes_on = question->event(question->ctx, site->name, event);
-    if (!goes_on) {
-        tt_loop_stop(site->asking->loop);
+    const struct ctl_sites_query *query = site->fanout->query;
+    record_version(site, event->object);
+    bool should_continue = query->event(query->ctx, site->name, event);
+    if (!should_continue) {
+        tt_loop_stop(site->fanout->loop);
     }
-    return goes_on;
+    return should_continue;
 }
 
 static void on_data(struct tt_api_call *call, struct tt_str bytes)
 {
     struct site *site = call->ctx;
-    if (!ctl_events_take(&site->events, bytes)) {
+    if (!ctl_events_feed(&site->events, bytes)) {
         tt_api_call_cancel(call);
     }
 }
 
-static void followed(struct tt_api_call *call, const struct tt_err *err)
+static void on_watch_done(struct tt_api_call *call, const struct tt_err *err)
 {
     struct site *site = call->ctx;
-    const struct tt_err *why = site->events.err.code != TT_OK ? &site->events.err : err;
+    const struct tt_err *cause = site->events.err.code != TT_OK ? &site->events.err : err;
     site->is_waiting = true;
-    if (why != NULL && why->code == TT_EEXPIRED) {
+    if (cause != NULL && cause->code == TT_EEXPIRED) {
         tt_buf_reset(&site->version);
-    } else if (why != NULL && why->code != TT_ECANCELED) { /* cancellation means shutdown */
-        miss(site, why);
+    } else if (cause != NULL && cause->code != TT_ECANCELED) { /* cancellation means shutdown */
+        mark_unavailable(site, cause);
     }
     ctl_events_fini(&site->events);
 }
 
-static void follow_started(struct tt_api_call *call)
+static void on_watch_started(struct tt_api_call *call)
 {
-    see_again(call->ctx);
+    mark_available(call->ctx);
 }
 
-static void follow(struct site *site)
+static void start_watch(struct site *site)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -244,45 +244,45 @@ static void follow(struct site *site)
     ctl_events_init(&site->events, on_event, site);
     site->call = (struct tt_api_call){.method = "GET",
                                       .path = tt_buf_view(&site->path),
-                                      .accept = site->asking->question->accept,
+                                      .accept = site->fanout->query->accept,
                                       .is_once = true, /* no retry, so that an outage is reported */
                                       .timeout_ms = UINT64_MAX,
-                                      .started = follow_started,
+                                      .started = on_watch_started,
                                       .data = on_data,
-                                      .done = followed,
+                                      .done = on_watch_done,
                                       .ctx = site};
-    if (tt_api_call_start(site->asking->client, &site->call, &err) != TT_OK) {
+    if (tt_api_call_start(site->fanout->client, &site->call, &err) != TT_OK) {
         ctl_events_fini(&site->events);
-        miss(site, &err);
+        mark_unavailable(site, &err);
         site->is_waiting = true;
     }
 }
 
 /* Schedules a watch from the resourceVersion of the last page. A later tick starts it. */
-static void follow_list(struct site *site)
+static void schedule_watch(struct site *site)
 {
     const struct page *last = site->pages;
     while (last != NULL && last->next != NULL) {
         last = last->next;
     }
     if (site->failure.code == TT_OK && last != NULL) {
-        keep_version(site, yyjson_doc_get_root(last->doc));
+        record_version(site, yyjson_doc_get_root(last->doc));
     }
     site->is_waiting = true;
     free_pages(site);
 }
 
-static void listed_again(struct site *site)
+static void on_relisted(struct site *site)
 {
-    const struct ctl_sites_question *question = site->asking->question;
+    const struct ctl_sites_query *query = site->fanout->query;
     if (site->failure.code == TT_OK) {
-        see_again(site);
-        tell_site(site);
-        question->listed(question->ctx);
+        mark_available(site);
+        deliver_pages(site);
+        query->listed(query->ctx);
     } else if (site->failure.code != TT_ECANCELED) { /* cancellation means shutdown */
-        miss(site, &site->failure);
+        mark_unavailable(site, &site->failure);
     }
-    follow_list(site);
+    schedule_watch(site);
 }
 
 static void resume(struct site *site)
@@ -290,8 +290,8 @@ static void resume(struct site *site)
     site->is_waiting = false;
     tt_err_init(&site->failure);
     if (site->version.len > 0) {
-        follow(site);
-    } else if (ask_page(site, TT_STR(""), &site->failure) != TT_OK) {
+        start_watch(site);
+    } else if (request_page(site, TT_STR(""), &site->failure) != TT_OK) {
         site->is_waiting = true;
     }
 }
@@ -299,10 +299,10 @@ static void resume(struct site *site)
 /* Resumes up to CONCURRENCY_MAX waiting sites, in round-robin order. */
 static void on_tick(struct tt_timer *timer)
 {
-    struct asking *asking = TT_CONTAINER_OF(timer, struct asking, tick);
+    struct fanout *fanout = TT_CONTAINER_OF(timer, struct fanout, tick);
     size_t resumed = 0;
-    for (size_t i = 0; i < asking->count && resumed < ASKED_MAX; i++) {
-        struct site *site = &asking->sites[asking->next++ % asking->count];
+    for (size_t i = 0; i < fanout->count && resumed < CONCURRENCY_MAX; i++) {
+        struct site *site = &fanout->sites[fanout->next++ % fanout->count];
         if (site->is_waiting) {
             resume(site);
             resumed++;
@@ -310,22 +310,22 @@ static void on_tick(struct tt_timer *timer)
     }
 }
 
-static void all_listed(struct asking *asking)
+static void on_all_listed(struct fanout *fanout)
 {
-    const struct ctl_sites_question *question = asking->question;
-    for (size_t i = 0; i < asking->count; i++) {
-        tell_site(&asking->sites[i]);
+    const struct ctl_sites_query *query = fanout->query;
+    for (size_t i = 0; i < fanout->count; i++) {
+        deliver_pages(&fanout->sites[i]);
     }
-    if (question->event == NULL || asking->missing == asking->count) {
-        tt_loop_stop(asking->loop);
+    if (query->event == NULL || fanout->unavailable == fanout->count) {
+        tt_loop_stop(fanout->loop);
         return;
     }
-    question->listed(question->ctx);
-    asking->is_following = true;
-    tt_timer_init(&asking->tick, asking->loop, on_tick);
-    tt_timer_start(&asking->tick, 1, TICK_MS);
-    for (size_t i = 0; i < asking->count; i++) {
-        follow_list(&asking->sites[i]);
+    query->listed(query->ctx);
+    fanout->is_watching = true;
+    tt_timer_init(&fanout->tick, fanout->loop, on_tick);
+    tt_timer_start(&fanout->tick, 1, TICK_MS);
+    for (size_t i = 0; i < fanout->count; i++) {
+        schedule_watch(&fanout->sites[i]);
     }
 }
 
@@ -333,56 +333,56 @@ static void all_listed(struct asking *asking)
 
 static void loop_started(void *ctx)
 {
-    struct asking *asking = ctx;
+    struct fanout *fanout = ctx;
     const struct tt_api_client_config config = {
-        .loop = asking->loop, .kubeconfig = asking->kubeconfig, .user_agent = "tuttictl"};
-    if (tt_api_client_new(&config, &asking->client, &asking->failure) == TT_OK) {
-        ask_more(asking);
+        .loop = fanout->loop, .kubeconfig = fanout->kubeconfig, .user_agent = "tuttictl"};
+    if (tt_api_client_new(&config, &fanout->client, &fanout->failure) == TT_OK) {
+        start_lists(fanout);
     } else {
-        tt_loop_stop(asking->loop);
+        tt_loop_stop(fanout->loop);
     }
 }
 
 static void loop_stopping(void *ctx)
 {
-    struct asking *asking = ctx;
-    if (asking->is_following) {
-        tt_timer_close(&asking->tick, NULL);
+    struct fanout *fanout = ctx;
+    if (fanout->is_watching) {
+        tt_timer_close(&fanout->tick, NULL);
     }
-    if (asking->client != NULL) {
-        tt_api_client_close(asking->client, NULL, NULL);
+    if (fanout->client != NULL) {
+        tt_api_client_close(fanout->client, NULL, NULL);
     }
 }
 
-static int ask_all(struct asking *asking, struct tt_err *err)
+static int run_fanout(struct fanout *fanout, struct tt_err *err)
 {
     const struct tt_loop_config config = {.name = "sites",
                                           .mailbox_max = MAILBOX_MAX,
                                           .on_start = loop_started,
                                           .on_stop = loop_stopping,
-                                          .ctx = asking};
-    asking->loop = tt_loop_new(&config, err);
-    if (asking->loop == NULL) {
+                                          .ctx = fanout};
+    fanout->loop = tt_loop_new(&config, err);
+    if (fanout->loop == NULL) {
         return TT_EINTERNAL;
     }
-    tt_loop_run_here(asking->loop);
-    tt_loop_free(asking->loop);
-    if (asking->failure.code != TT_OK) {
-        *err = asking->failure;
+    tt_loop_run_here(fanout->loop);
+    tt_loop_free(fanout->loop);
+    if (fanout->failure.code != TT_OK) {
+        *err = fanout->failure;
     }
-    return asking->failure.code;
+    return fanout->failure.code;
 }
 
 /* ---- site names ---- */
 
-static int add_site(struct asking *asking, struct tt_str name, struct tt_err *err)
+static int add_site(struct fanout *fanout, struct tt_str name, struct tt_err *err)
 {
-    if (name.len == 0 || asking->count == SITES_MAX) {
+    if (name.len == 0 || fanout->count == SITES_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "--sites must be \"all\" or up to %d comma-separated names",
                        SITES_MAX);
     }
-    struct site *site = &asking->sites[asking->count++];
-    site->asking = asking;
+    struct site *site = &fanout->sites[fanout->count++];
+    site->fanout = fanout;
     site->name = tt_str_xdup(name);
     site->end = &site->pages;
     tt_buf_init(&site->path, PATH_SIZE_MAX);
@@ -391,55 +391,55 @@ static int add_site(struct asking *asking, struct tt_str name, struct tt_err *er
     return TT_OK;
 }
 
-static int find_sites(struct ctl_session *session, struct asking *asking, struct tt_err *err)
+static int find_sites(struct ctl_session *session, struct fanout *fanout, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
-    struct tt_str rest = tt_str_c(asking->question->names);
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    struct tt_str rest = tt_str_c(fanout->query->names);
     struct tt_str name;
     if (!tt_str_eq_c(rest, "all")) {
         int r = TT_OK;
         while (r == TT_OK && tt_str_cut(&rest, ',', &name)) {
-            r = add_site(asking, name, err);
+            r = add_site(fanout, name, err);
         }
         return r;
     }
-    int r = ctl_get(session, TT_STR("/apis/site.tutti.dev/v1/sites"), &answer, err);
+    int r = ctl_get(session, TT_STR("/apis/site.tutti.dev/v1/sites"), &response, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "cannot list the sites");
     }
     yyjson_arr_iter iter =
-        yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(answer.doc), "items"));
+        yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(response.doc), "items"));
     yyjson_val *item;
     while (r == TT_OK && (item = yyjson_arr_iter_next(&iter)) != NULL) {
-        r = add_site(asking, tt_json_get_str(item, "metadata.name"), err);
+        r = add_site(fanout, tt_json_get_str(item, "metadata.name"), err);
     }
     return r;
 }
 
-static void free_sites(struct asking *asking)
+static void free_sites(struct fanout *fanout)
 {
-    for (size_t i = 0; i < asking->count; i++) {
-        struct site *site = &asking->sites[i];
+    for (size_t i = 0; i < fanout->count; i++) {
+        struct site *site = &fanout->sites[i];
         free_pages(site);
         tt_buf_fini(&site->path);
         tt_buf_fini(&site->version);
         tt_free(site->name);
     }
-    tt_free(asking->sites);
+    tt_free(fanout->sites);
 }
 
-int ctl_sites_ask(struct ctl_session *session, const struct ctl_sites_question *question,
+int ctl_sites_list(struct ctl_session *session, const struct ctl_sites_query *query,
                   struct tt_err *err)
 {
-    struct asking asking = {.question = question, .kubeconfig = ctl_session_kubeconfig(session)};
-    asking.sites = tt_xcalloc(SITES_MAX, sizeof *asking.sites);
-    tt_err_init(&asking.failure);
-    int r = find_sites(session, &asking, err);
-    r = r == TT_OK ? ask_all(&asking, err) : r;
-    if (r == TT_OK && asking.missing > 0) {
-        r = TT_FAIL(err, TT_EUNAVAILABLE, "%zu of %zu sites are unavailable", asking.missing,
-                    asking.count);
+    struct fanout fanout = {.query = query, .kubeconfig = ctl_session_kubeconfig(session)};
+    fanout.sites = tt_xcalloc(SITES_MAX, sizeof *fanout.sites);
+    tt_err_init(&fanout.failure);
+    int r = find_sites(session, &fanout, err);
+    r = r == TT_OK ? run_fanout(&fanout, err) : r;
+    if (r == TT_OK && fanout.unavailable > 0) {
+        r = TT_FAIL(err, TT_EUNAVAILABLE, "%zu of %zu sites are unavailable", fanout.unavailable,
+                    fanout.count);
     }
-    free_sites(&asking);
+    free_sites(&fanout);
     return r;
 }

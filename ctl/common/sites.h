@@ -9,7 +9,7 @@
 
 #include "ctl/common/watch.h"
 
-struct ctl_sites_question {
+struct ctl_sites_query {
     const char *names;  /* "all", or a comma-separated list */
     struct tt_str path; /* collection path, ending in "?" or "&" */
     const char *accept; /* NULL: JSON */
@@ -22,7 +22,7 @@ struct ctl_sites_question {
     bool (*event)(void *ctx, const char *site, const struct ctl_event *event);
     void *ctx;
 };
-int ctl_sites_ask(struct ctl_session *session, const struct ctl_sites_question *question,
+int ctl_sites_list(struct ctl_session *session, const struct ctl_sites_query *query,
                   struct tt_err *err) TT_MUST_USE;
 
 #endif

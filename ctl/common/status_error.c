@@ -61,7 +61,7 @@ static struct tt_str mistyped_field(struct tt_str message)
     return tt_str_head(rest, end >= 0 ? (size_t)end : 0);
 }
 
-static const char *next_step(int code, bool has_fields)
+static const char *hint_for(int code, bool has_fields)
 {
     if (has_fields) {
         return "correct the manifest and apply again (--validate=ignore drops unknown fields)";
@@ -86,7 +86,7 @@ static const char *next_step(int code, bool has_fields)
     }
 }
 
-void ctl_explain_refusal(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
+void ctl_explain_rejection(struct tt_buf *buf, const struct ctl_object *object, struct tt_str label,
                          struct tt_str status, const struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_MAX);
@@ -110,7 +110,7 @@ void ctl_explain_refusal(struct tt_buf *buf, const struct ctl_object *object, st
         begin_line(buf, object, object->line, label);
         tt_buf_printf(buf, "%s\n", text);
     }
-    const char *next = next_step(err->code, fields > 0);
+    const char *next = hint_for(err->code, fields > 0);
     if (next != NULL) {
         tt_buf_printf(buf, "  next: %s\n", next);
     }

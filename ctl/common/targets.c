@@ -13,7 +13,7 @@ static int add(struct ctl_targets *targets, const struct ctl_resource *resource,
     return TT_OK;
 }
 
-static int add_slashed(const struct ctl_resources *resources, const char *word,
+static int add_type_and_name(const struct ctl_resources *resources, const char *word,
                        struct ctl_targets *targets, struct tt_err *err)
 {
     struct tt_str name = tt_str_c(word);
@@ -73,7 +73,7 @@ int ctl_targets_parse(const struct ctl_resources *resources, const char *const *
     int r = TT_OK;
     if (strchr(words[0], '/') != NULL) {
         for (size_t i = 0; r == TT_OK && i < word_count; i++) {
-            r = add_slashed(resources, words[i], ret, err);
+            r = add_type_and_name(resources, words[i], ret, err);
         }
         return r;
     }

@@ -10,7 +10,7 @@
 #include "lib/json/json.h"
 #include "model/schema/quantity.h"
 
-enum { LINE_SIZE_MAX = 8 << 20, PAUSE_MS = 500 };
+enum { LINE_SIZE_MAX = 8 << 20, RETRY_MS = 500 };
 #define NS_PER_MS 1000000
 
 void ctl_events_init(struct ctl_events *events,
@@ -27,7 +27,7 @@ void ctl_events_fini(struct ctl_events *events)
 }
 
 /* Decodes and delivers one event. Returns false to stop the watch. */
-static bool take_line(struct ctl_events *events, struct tt_str line)
+static bool decode_line(struct ctl_events *events, struct tt_str line)
 {
     yyjson_doc *doc = yyjson_read(line.ptr, line.len, YYJSON_READ_NUMBER_AS_RAW);
     if (doc == NULL) {
@@ -37,22 +37,22 @@ static bool take_line(struct ctl_events *events, struct tt_str line)
     yyjson_val *root = yyjson_doc_get_root(doc);
     const struct ctl_event event = {.type = tt_json_get_str(root, "type"),
                                     .object = yyjson_obj_get(root, "object")};
-    bool go_on;
+    bool should_continue;
     if (tt_str_eq_c(event.type, "ERROR")) {
         int64_t code = tt_json_get_i64(event.object, "code", 500);
         size_t size = 0;
         char *text = yyjson_val_write(event.object, YYJSON_WRITE_NOFLAG, &size);
         (void)tt_api_status_error((int)code, tt_str(text, size), &events->err);
         tt_free(text);
-        go_on = false;
+        should_continue = false;
     } else {
-        go_on = events->each(events->ctx, &event);
+        should_continue = events->each(events->ctx, &event);
     }
     yyjson_doc_free(doc);
-    return go_on;
+    return should_continue;
 }
 
-bool ctl_events_take(struct ctl_events *events, struct tt_str bytes)
+bool ctl_events_feed(struct ctl_events *events, struct tt_str bytes)
 {
     while (bytes.len > 0) {
         ptrdiff_t end = tt_str_find(bytes, '\n');
@@ -65,25 +65,25 @@ bool ctl_events_take(struct ctl_events *events, struct tt_str bytes)
             return true;
         }
         bytes = tt_str_skip(bytes, (size_t)end + 1);
-        bool go_on = tt_str_trim(tt_buf_view(&events->pending)).len == 0 ||
-                     take_line(events, tt_buf_view(&events->pending));
+        bool should_continue = tt_str_trim(tt_buf_view(&events->pending)).len == 0 ||
+                     decode_line(events, tt_buf_view(&events->pending));
         tt_buf_reset(&events->pending);
-        if (!go_on) {
+        if (!should_continue) {
             return false;
         }
     }
     return true;
 }
 
-static bool take_bytes(void *ctx, struct tt_str bytes)
+static bool on_data(void *ctx, struct tt_str bytes)
 {
-    return ctl_events_take(ctx, bytes);
+    return ctl_events_feed(ctx, bytes);
 }
 
 int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch, struct tt_err *err)
 {
     struct ctl_events events;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     tt_buf_str(&path, watch->path);
@@ -94,9 +94,9 @@ int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch, struct
                                         .accept = watch->accept,
                                         .timeout_ms =
                                             watch->timeout_ms > 0 ? watch->timeout_ms : UINT64_MAX,
-                                        .data = take_bytes,
+                                        .data = on_data,
                                         .ctx = &events};
-    int r = ctl_send(session, &request, &answer, err);
+    int r = ctl_send(session, &request, &response, err);
     ctl_events_fini(&events);
     if (events.err.code != TT_OK && err != NULL) {
         *err = events.err;
@@ -129,29 +129,29 @@ static bool on_event(void *ctx, const struct ctl_event *event)
     if (tt_str_eq_c(event->type, "BOOKMARK")) {
         return true;
     }
-    bool is_gone = tt_str_eq_c(event->type, "DELETED");
+    bool is_deleted = tt_str_eq_c(event->type, "DELETED");
     follower->satisfied =
-        follower->follow->check(follower->follow->ctx, is_gone ? NULL : event->object);
+        follower->follow->check(follower->follow->ctx, is_deleted ? NULL : event->object);
     return !follower->satisfied;
 }
 
-static bool may_go_on(int code)
+static bool is_retryable(int code)
 {
     return code == TT_OK || code == TT_EEXPIRED || code == TT_ETIMEOUT || code == TT_ECLOSED ||
            code == TT_EUNAVAILABLE;
 }
 
-static uint64_t left_ms(uint64_t deadline_ms)
+static uint64_t remaining_ms(uint64_t deadline_ms)
 {
     uint64_t now = tt_clock_ms(tt_clock_real());
     return now < deadline_ms ? deadline_ms - now : 0;
 }
 
 /* Sleeps briefly, so that a watch that ends immediately does not cause a busy loop. */
-static void pause_before(uint64_t deadline_ms)
+static void back_off(uint64_t deadline_ms)
 {
-    uint64_t ms = left_ms(deadline_ms);
-    ms = ms < PAUSE_MS ? ms : PAUSE_MS;
+    uint64_t ms = remaining_ms(deadline_ms);
+    ms = ms < RETRY_MS ? ms : RETRY_MS;
     const struct timespec pause = {.tv_sec = 0, .tv_nsec = (long)ms * 1000000};
     (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
 }
@@ -159,21 +159,21 @@ static void pause_before(uint64_t deadline_ms)
 static int follow_once(struct ctl_session *session, const struct ctl_target *target,
                        struct follower *follower, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_resource_path(target->resource, follower->follow->ns, TT_STR(""), &path);
     tt_buf_c(&path, "?fieldSelector=metadata.name%3D");
     tt_uri_encode(&path, target->name);
     tt_buf_char(&path, '&');
-    int r = ctl_get(session, tt_buf_view(&path), &answer, err);
+    int r = ctl_get(session, tt_buf_view(&path), &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     yyjson_val *object = yyjson_arr_get_first(yyjson_obj_get(root, "items"));
     follower->satisfied = follower->follow->check(follower->follow->ctx, object);
-    uint64_t left = left_ms(follower->follow->deadline_ms);
+    uint64_t left = remaining_ms(follower->follow->deadline_ms);
     if (follower->satisfied || left == 0) {
         return TT_OK;
     }
@@ -197,13 +197,13 @@ int ctl_follow(struct ctl_session *session, const struct ctl_target *target,
         if (follower.satisfied) {
             return TT_OK;
         }
-        if (!may_go_on(r)) {
+        if (!is_retryable(r)) {
             *err = cause;
             return r;
         }
-        if (left_ms(follow->deadline_ms) == 0) {
+        if (remaining_ms(follow->deadline_ms) == 0) {
             return TT_FAIL(err, TT_ETIMEOUT, "timed out");
         }
-        pause_before(follow->deadline_ms);
+        back_off(follow->deadline_ms);
     }
 }

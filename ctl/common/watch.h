@@ -26,7 +26,7 @@ void ctl_events_init(struct ctl_events *events,
 void ctl_events_fini(struct ctl_events *events);
 /* Decodes `bytes` and calls `each` for every complete event. Returns false if `each` asked to stop
  * or if events->err was set. */
-bool ctl_events_take(struct ctl_events *events, struct tt_str bytes);
+bool ctl_events_feed(struct ctl_events *events, struct tt_str bytes);
 
 /* A watch request. It runs until `each` returns false or the server ends the watch. */
 struct ctl_watch {

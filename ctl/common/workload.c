@@ -44,7 +44,7 @@ int ctl_workload_each(struct ctl_workload *workload, void *ctx,
     return r;
 }
 
-int ctl_workload_check_rolls(const struct ctl_workload *workload, const struct ctl_target *target,
+int ctl_workload_check_rollout(const struct ctl_workload *workload, const struct ctl_target *target,
                              struct tt_err *err)
 {
     static const char *const kinds[] = {"Deployment", "StatefulSet", "DaemonSet"};
@@ -70,8 +70,8 @@ void ctl_workload_path(const struct ctl_workload *workload, const struct ctl_tar
 int ctl_workload_patch(struct ctl_workload *workload, struct tt_str path, const char *content_type,
                        struct tt_str body, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     const struct ctl_request request = {
         .method = "PATCH", .path = path, .body = body, .content_type = content_type};
-    return ctl_ask(workload->session, &request, &answer, err);
+    return ctl_send_json(workload->session, &request, &response, err);
 }

@@ -22,7 +22,7 @@ static void write_indent(struct tt_buf *buf, unsigned indent)
     }
 }
 
-static bool is_word(struct tt_str s)
+static bool is_keyword(struct tt_str s)
 {
     static const char *const words[] = {"null", "true", "false", "yes", "no",   "on",
                                         "off",  "y",    "n",     "~",   ".inf", ".nan"};
@@ -50,7 +50,7 @@ static bool looks_numeric(struct tt_str s)
 }
 
 /* Reports whether `s` starts or ends with characters that are significant in YAML. */
-static bool has_marked_end(struct tt_str s)
+static bool has_indicator(struct tt_str s)
 {
     return strchr("-?:,[]{}#&*!|>'\"%@` =<", s.ptr[0]) != NULL || s.ptr[s.len - 1] == ' ' ||
            s.ptr[s.len - 1] == ':' || tt_str_starts(s, TT_STR("..."));
@@ -58,8 +58,8 @@ static bool has_marked_end(struct tt_str s)
 
 static bool is_plain(struct tt_str s)
 {
-    if (s.len == 0 || s.len > PLAIN_SIZE_MAX || is_word(s) || looks_numeric(s) ||
-        has_marked_end(s)) {
+    if (s.len == 0 || s.len > PLAIN_SIZE_MAX || is_keyword(s) || looks_numeric(s) ||
+        has_indicator(s)) {
         return false;
     }
     for (size_t i = 0; i < s.len; i++) {

@@ -12,7 +12,7 @@
 enum { TEXT_SIZE_MAX = 64 << 20 };
 
 /* State shared by both commands. */
-struct look {
+struct inspect {
     const char *output;              /* events only */
     bool watch;                      /* events only */
     struct ctl_selection selection;  /* -l (describe only) and -A */
@@ -21,27 +21,27 @@ struct look {
     struct ctl_targets targets;      /* parsed from the arguments; may be empty */
 };
 
-static void look_fini(struct look *look)
+static void inspect_fini(struct inspect *inspect)
 {
-    ctl_resources_free(look->resources);
+    ctl_resources_free(inspect->resources);
 }
 
-static int look_open(struct look *look, const struct ctl_args *args, struct tt_err *err)
+static int inspect_open(struct inspect *inspect, const struct ctl_args *args, struct tt_err *err)
 {
-    look->session = args->session;
+    inspect->session = args->session;
     if (args->word_count == 0) {
         return TT_OK;
     }
-    int r = ctl_resources_load(look->session, &look->resources, err);
+    int r = ctl_resources_load(inspect->session, &inspect->resources, err);
     if (r != TT_OK) {
         return r;
     }
-    return ctl_targets_parse(look->resources, args->words, args->word_count, &look->targets, err);
+    return ctl_targets_parse(inspect->resources, args->words, args->word_count, &inspect->targets, err);
 }
 
 /* ---- describe ---- */
 
-static int add_events(struct look *look, const struct ctl_description *d, struct tt_err *err)
+static int add_events(struct inspect *inspect, const struct ctl_description *d, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf fields;
     TT_AUTO_BUF struct tt_buf rows;
@@ -52,7 +52,7 @@ static int add_events(struct look *look, const struct ctl_description *d, struct
                   TT_STR_ARG(tt_json_get_str(d->object, "metadata.name")));
     const struct ctl_event_query query = {.ns = tt_json_get_str(d->object, "metadata.namespace"),
                                           .fields = tt_buf_view(&fields)};
-    int r = ctl_events_write(look->session, &query, &rows, NULL, err);
+    int r = ctl_events_write(inspect->session, &query, &rows, NULL, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "events");
     }
@@ -67,7 +67,7 @@ static int add_events(struct look *look, const struct ctl_description *d, struct
 }
 
 /* Lists the related objects. If that fails, the page shows them as <unknown>. */
-static int read_related(struct look *look, yyjson_val *object, struct ctl_answer *ret,
+static int read_related(struct inspect *inspect, yyjson_val *object, struct ctl_response *ret,
                         struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
@@ -77,17 +77,17 @@ static int read_related(struct look *look, yyjson_val *object, struct ctl_answer
         return TT_OK;
     }
     tt_buf_char(&path, '&');
-    return ctl_list(look->session, tt_buf_view(&path), ret, err);
+    return ctl_list(inspect->session, tt_buf_view(&path), ret, err);
 }
 
 /* Prints everything that could be read, and returns the first error. */
-static int describe(struct look *look, yyjson_val *object, struct tt_err *err)
+static int describe(struct inspect *inspect, yyjson_val *object, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer related = {0};
+    CTL_AUTO_RESPONSE struct ctl_response related = {0};
     TT_AUTO(ctl_page) page = ctl_page_new();
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TEXT_SIZE_MAX);
-    int r = read_related(look, object, &related, err);
+    int r = read_related(inspect, object, &related, err);
     const struct ctl_description d = {.page = page,
                                       .object = object,
                                       .related =
@@ -95,7 +95,7 @@ static int describe(struct look *look, yyjson_val *object, struct tt_err *err)
                                       .now_ms = tt_clock_wall_ms(tt_clock_real())};
     ctl_describe(&d);
     if (r == TT_OK) {
-        r = add_events(look, &d, err);
+        r = add_events(inspect, &d, err);
     }
     ctl_page_write(page, &text);
     ctl_print_buf(&text);
@@ -106,31 +106,31 @@ static int describe(struct look *look, yyjson_val *object, struct tt_err *err)
     return r;
 }
 
-static int describe_named(struct look *look, const struct ctl_resource *resource, struct tt_str ns,
+static int describe_named(struct inspect *inspect, const struct ctl_resource *resource, struct tt_str ns,
                           struct tt_str name, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_resource_path(resource, ns, name, &path);
-    int r = ctl_get(look->session, tt_buf_view(&path), &answer, err);
-    return r == TT_OK ? describe(look, yyjson_doc_get_root(answer.doc), err) : r;
+    int r = ctl_get(inspect->session, tt_buf_view(&path), &response, err);
+    return r == TT_OK ? describe(inspect, yyjson_doc_get_root(response.doc), err) : r;
 }
 
-static int describe_listed(struct look *look, const struct ctl_target *target, struct tt_err *err)
+static int describe_listed(struct inspect *inspect, const struct ctl_target *target, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
-    ctl_collection_path(look->session, &look->selection, target, &path);
-    int r = ctl_list(look->session, tt_buf_view(&path), &answer, err);
-    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL;
+    ctl_collection_path(inspect->session, &inspect->selection, target, &path);
+    int r = ctl_list(inspect->session, tt_buf_view(&path), &response, err);
+    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(response.doc) : NULL;
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "items"));
     yyjson_val *item;
     for (bool first = true; r == TT_OK && (item = yyjson_arr_iter_next(&iter)) != NULL;
          first = false) {
         ctl_print("%s", first ? "" : "\n");
-        r = describe_named(look, target->resource, tt_json_get_str(item, "metadata.namespace"),
+        r = describe_named(inspect, target->resource, tt_json_get_str(item, "metadata.namespace"),
                            tt_json_get_str(item, "metadata.name"), err);
     }
     return r;
@@ -138,16 +138,16 @@ static int describe_listed(struct look *look, const struct ctl_target *target, s
 
 static int run_describe(const struct ctl_args *args, struct tt_err *err)
 {
-    struct look *look = args->state;
-    int r = look_open(look, args, err);
-    for (size_t i = 0; r == TT_OK && i < look->targets.count; i++) {
-        const struct ctl_target *target = &look->targets.items[i];
-        struct tt_str ns = ctl_target_namespace(look->session, &look->selection, target->resource);
+    struct inspect *inspect = args->state;
+    int r = inspect_open(inspect, args, err);
+    for (size_t i = 0; r == TT_OK && i < inspect->targets.count; i++) {
+        const struct ctl_target *target = &inspect->targets.items[i];
+        struct tt_str ns = ctl_target_namespace(inspect->session, &inspect->selection, target->resource);
         ctl_print("%s", i > 0 ? "\n" : "");
-        r = target->name.len > 0 ? describe_named(look, target->resource, ns, target->name, err)
-                                 : describe_listed(look, target, err);
+        r = target->name.len > 0 ? describe_named(inspect, target->resource, ns, target->name, err)
+                                 : describe_listed(inspect, target, err);
     }
-    look_fini(look);
+    inspect_fini(inspect);
     return r;
 }
 
@@ -165,21 +165,21 @@ static bool show_event(void *ctx, const struct ctl_event *event)
     return fflush(stdout) == 0; /* a closed pipe ends the watch */
 }
 
-static int print_events_value(struct look *look, const struct ctl_event_query *query,
+static int print_events_value(struct inspect *inspect, const struct ctl_event_query *query,
                               enum ctl_format format, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_events_path(query, &path);
-    int r = ctl_list(look->session, tt_buf_view(&path), &answer, err);
+    int r = ctl_list(inspect->session, tt_buf_view(&path), &response, err);
     if (r == TT_OK) {
-        ctl_print_value(format, yyjson_doc_get_root(answer.doc));
+        ctl_print_value(format, yyjson_doc_get_root(response.doc));
     }
     return r;
 }
 
-static int print_events(struct look *look, const struct ctl_event_query *query, bool watch,
+static int print_events(struct inspect *inspect, const struct ctl_event_query *query, bool watch,
                         struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -188,7 +188,7 @@ static int print_events(struct look *look, const struct ctl_event_query *query, 
     tt_buf_init(&text, TEXT_SIZE_MAX);
     tt_buf_init(&version, 256);
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
-    int r = ctl_events_write(look->session, query, &text, &version, err);
+    int r = ctl_events_write(inspect->session, query, &text, &version, err);
     if (r == TT_OK && text.len == 0 && !watch) {
         (void)fprintf(stderr, "No events found.\n");
     }
@@ -198,61 +198,61 @@ static int print_events(struct look *look, const struct ctl_event_query *query, 
     }
     ctl_events_path(query, &path);
     struct ctl_event_query copy = *query;
-    const struct ctl_watch following = {.path = tt_buf_view(&path),
+    const struct ctl_watch watch_request = {.path = tt_buf_view(&path),
                                         .resource_version = tt_buf_view(&version),
                                         .each = show_event,
                                         .ctx = &copy};
-    return ctl_watch(look->session, &following, err);
+    return ctl_watch(inspect->session, &watch_request, err);
 }
 
 static int run_events(const struct ctl_args *args, struct tt_err *err)
 {
-    struct look *look = args->state;
+    struct inspect *inspect = args->state;
 
     enum ctl_format format = CTL_FORMAT_TABLE;
-    int r = ctl_format_parse(look->output, &format, err);
+    int r = ctl_format_parse(inspect->output, &format, err);
     if (r == TT_OK) {
-        r = look_open(look, args, err);
+        r = inspect_open(inspect, args, err);
     }
-    if (r == TT_OK && (look->targets.count > 1 ||
-                       (look->targets.count == 1 && look->targets.items[0].name.len == 0))) {
+    if (r == TT_OK && (inspect->targets.count > 1 ||
+                       (inspect->targets.count == 1 && inspect->targets.items[0].name.len == 0))) {
         r = TT_FAIL(err, TT_EBADREQUEST, "expected at most one object, as TYPE/NAME");
     }
     TT_AUTO_BUF struct tt_buf fields;
     tt_buf_init(&fields, 4096);
     if (r == TT_OK) {
-        const struct ctl_target *target = &look->targets.items[0];
+        const struct ctl_target *target = &inspect->targets.items[0];
         bool is_value = format == CTL_FORMAT_JSON || format == CTL_FORMAT_YAML;
-        if (look->targets.count == 1) {
+        if (inspect->targets.count == 1) {
             tt_buf_printf(&fields, "involvedObject.kind=%.*s,involvedObject.name=%.*s",
                           TT_STR_ARG(target->resource->kind), TT_STR_ARG(target->name));
         }
-        const struct ctl_event_query query = {.ns = look->selection.all_namespaces
+        const struct ctl_event_query query = {.ns = inspect->selection.all_namespaces
                                                         ? TT_STR("")
-                                                        : ctl_session_namespace(look->session),
+                                                        : ctl_session_namespace(inspect->session),
                                               .fields = tt_buf_view(&fields),
-                                              .with_namespace = look->selection.all_namespaces,
+                                              .with_namespace = inspect->selection.all_namespaces,
                                               .with_object = true};
-        r = is_value ? print_events_value(look, &query, format, err)
-                     : print_events(look, &query, look->watch, err);
+        r = is_value ? print_events_value(inspect, &query, format, err)
+                     : print_events(inspect, &query, inspect->watch, err);
     }
-    look_fini(look);
+    inspect_fini(inspect);
     return r;
 }
 
 static const struct ctl_option describe_options[] = {
-    CTL_OPTION(struct look, selection.labels, "selector", 'l', "SELECTOR",
+    CTL_OPTION(struct inspect, selection.labels, "selector", 'l', "SELECTOR",
                "Filter by label selector, such as a=b,c!=d"),
-    CTL_OPTION(struct look, selection.all_namespaces, "all-namespaces", 'A', NULL,
+    CTL_OPTION(struct inspect, selection.all_namespaces, "all-namespaces", 'A', NULL,
                "List objects in all namespaces"),
     {.name = NULL},
 };
 
 static const struct ctl_option events_options[] = {
-    CTL_OPTION(struct look, selection.all_namespaces, "all-namespaces", 'A', NULL,
+    CTL_OPTION(struct inspect, selection.all_namespaces, "all-namespaces", 'A', NULL,
                "List objects in all namespaces"),
-    CTL_OPTION(struct look, watch, "watch", 'w', NULL, "Watch for new events after listing"),
-    CTL_OPTION(struct look, output, "output", 'o', "FORMAT", "Output format: json or yaml"),
+    CTL_OPTION(struct inspect, watch, "watch", 'w', NULL, "Watch for new events after listing"),
+    CTL_OPTION(struct inspect, output, "output", 'o', "FORMAT", "Output format: json or yaml"),
     {.name = NULL},
 };
 
@@ -265,7 +265,7 @@ const struct ctl_command ctl_describe_commands[] = {
                 "  tuttictl describe deploy/web\n"
                 "  tuttictl describe pods -l app=web",
         .options = describe_options,
-        .state = CTL_ZERO_STATE(struct look),
+        .state = CTL_ZERO_STATE(struct inspect),
         .args_min = 1,
         .args_max = CTL_WORDS_MAX,
         .needs_session = true,
@@ -279,7 +279,7 @@ const struct ctl_command ctl_describe_commands[] = {
                 "  tuttictl events -A --watch\n"
                 "  tuttictl events pod/web-1",
         .options = events_options,
-        .state = CTL_ZERO_STATE(struct look),
+        .state = CTL_ZERO_STATE(struct inspect),
         .args_max = 2,
         .needs_session = true,
         .run = run_events,

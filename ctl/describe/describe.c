@@ -8,22 +8,22 @@
 
 enum { TEXT_SIZE_MAX = 64 << 20, SELECTOR_SIZE_MAX = 8192 };
 
-enum beside { BESIDE_NOTHING, BESIDE_SETS, BESIDE_PODS, BESIDE_PODS_OF_NODE };
+enum related_kind { RELATED_NONE, RELATED_SETS, RELATED_PODS, RELATED_NODE_PODS };
 struct page_kind {
     const char *api_version;
     const char *kind;
     void (*describe)(const struct ctl_description *);
-    enum beside beside;                               /* related objects to list */
+    enum related_kind related;                               /* related objects to list */
 };
 static void describe_with_pods(const struct ctl_description *d);
 static const struct page_kind page_kinds[] = {
-    {"apps/v1", "Deployment", describe_deployment, BESIDE_SETS},
-    {"apps/v1", "ReplicaSet", describe_replicaset, BESIDE_PODS},
-    {"apps/v1", "StatefulSet", describe_with_pods, BESIDE_PODS},
-    {"apps/v1", "DaemonSet", describe_with_pods, BESIDE_PODS},
-    {"batch/v1", "Job", describe_with_pods, BESIDE_PODS},
-    {"v1", "Pod", describe_pod, BESIDE_NOTHING},
-    {"v1", "Node", describe_node, BESIDE_PODS_OF_NODE},
+    {"apps/v1", "Deployment", describe_deployment, RELATED_SETS},
+    {"apps/v1", "ReplicaSet", describe_replicaset, RELATED_PODS},
+    {"apps/v1", "StatefulSet", describe_with_pods, RELATED_PODS},
+    {"apps/v1", "DaemonSet", describe_with_pods, RELATED_PODS},
+    {"batch/v1", "Job", describe_with_pods, RELATED_PODS},
+    {"v1", "Pod", describe_pod, RELATED_NONE},
+    {"v1", "Node", describe_node, RELATED_NODE_PODS},
 };
 
 static const struct page_kind *find_kind(yyjson_val *object)
@@ -40,18 +40,18 @@ static const struct page_kind *find_kind(yyjson_val *object)
 void ctl_describe_related(yyjson_val *object, struct tt_buf *path)
 {
     const struct page_kind *kind = find_kind(object);
-    enum beside beside = kind != NULL ? kind->beside : BESIDE_NOTHING;
+    enum related_kind related = kind != NULL ? kind->related : RELATED_NONE;
     TT_AUTO_BUF struct tt_buf selector;
     tt_buf_init(&selector, SELECTOR_SIZE_MAX);
-    if (beside == BESIDE_PODS_OF_NODE) {
+    if (related == RELATED_NODE_PODS) {
         tt_buf_c(path, "/api/v1/pods?fieldSelector=");
         tt_buf_printf(&selector, "spec.nodeName=%.*s,status.phase!=Succeeded,status.phase!=Failed",
                       TT_STR_ARG(tt_json_get_str(object, "metadata.name")));
-    } else if (beside != BESIDE_NOTHING) {
-        tt_buf_c(path, beside == BESIDE_SETS ? "/apis/apps/v1/namespaces/" : "/api/v1/namespaces/");
+    } else if (related != RELATED_NONE) {
+        tt_buf_c(path, related == RELATED_SETS ? "/apis/apps/v1/namespaces/" : "/api/v1/namespaces/");
         tt_uri_encode(path, tt_json_get_str(object, "metadata.namespace"));
         tt_buf_c(path,
-                 beside == BESIDE_SETS ? "/replicasets?labelSelector=" : "/pods?labelSelector=");
+                 related == RELATED_SETS ? "/replicasets?labelSelector=" : "/pods?labelSelector=");
         ctl_selector_write(&selector, tt_json_get(object, "spec.selector"));
     }
     if (selector.len > 0) {
@@ -104,7 +104,7 @@ static void describe_member(const struct ctl_description *d, struct tt_str name,
     ctl_page_close(d->page);
 }
 
-static void describe_any(const struct ctl_description *d)
+static void describe_generic(const struct ctl_description *d)
 {
     static const struct describe_field head[] = {
         {"Name", "metadata.name", describe_text},
@@ -113,7 +113,7 @@ static void describe_any(const struct ctl_description *d)
         {"CreationTimestamp", "metadata.creationTimestamp", describe_time},
         {"DeletionTimestamp", "metadata.deletionTimestamp", describe_time},
         {"Labels", "metadata.labels", describe_pairs},
-        {"Annotations", "metadata.annotations", describe_notes},
+        {"Annotations", "metadata.annotations", describe_annotations},
         {"Controlled By", "metadata.ownerReferences", describe_owner},
     };
     describe_fields(d, d->object, head, DESCRIBE_COUNT(head));
@@ -132,7 +132,7 @@ static void describe_any(const struct ctl_description *d)
 
 static void describe_with_pods(const struct ctl_description *d)
 {
-    describe_any(d);
+    describe_generic(d);
     describe_phases(d, "Pods Status", d->object);
 }
 
@@ -142,6 +142,6 @@ void ctl_describe(const struct ctl_description *d)
     if (kind != NULL) {
         kind->describe(d);
     } else {
-        describe_any(d);
+        describe_generic(d);
     }
 }

@@ -66,7 +66,7 @@ static void show_host_ports(const struct ctl_description *d, const char *label, 
 }
 
 /* Writes a probe's handler, such as "http-get http://:8080/ok". */
-static void write_probe_way(struct tt_buf *buf, yyjson_val *probe)
+static void write_probe_handler(struct tt_buf *buf, yyjson_val *probe)
 {
     yyjson_val *http = yyjson_obj_get(probe, "httpGet");
     yyjson_val *words = tt_json_get(probe, "exec.command");
@@ -101,7 +101,7 @@ static void show_probe(const struct ctl_description *d, const char *label, yyjso
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TEXT_SIZE_MAX);
     if (val != NULL) {
-        write_probe_way(&text, val);
+        write_probe_handler(&text, val);
         tt_buf_printf(&text, " delay=%llds timeout=%llds period=%llds #success=%lld #failure=%lld",
                       (long long)tt_json_get_i64(val, "initialDelaySeconds", 0),
                       (long long)tt_json_get_i64(val, "timeoutSeconds", 1),
@@ -193,14 +193,14 @@ static void show_mounts(const struct ctl_description *d, const char *label, yyjs
     yyjson_val *mount;
     while ((mount = yyjson_arr_iter_next(&iter)) != NULL) {
         bool is_read_only = yyjson_get_bool(yyjson_obj_get(mount, "readOnly"));
-        struct tt_str below = tt_json_get_str(mount, "subPath");
-        if (below.len == 0) {
-            below = tt_json_get_str(mount, "subPathExpr");
+        struct tt_str sub_path = tt_json_get_str(mount, "subPath");
+        if (sub_path.len == 0) {
+            sub_path = tt_json_get_str(mount, "subPathExpr");
         }
         tt_buf_printf(&text, "%.*s from %.*s (%s", TT_STR_ARG(tt_json_get_str(mount, "mountPath")),
                       TT_STR_ARG(tt_json_get_str(mount, "name")), is_read_only ? "ro" : "rw");
-        if (below.len > 0) {
-            tt_buf_printf(&text, ",path=\"%.*s\"", TT_STR_ARG(below));
+        if (sub_path.len > 0) {
+            tt_buf_printf(&text, ",path=\"%.*s\"", TT_STR_ARG(sub_path));
         }
         tt_buf_c(&text, ")\n");
     }
@@ -233,7 +233,7 @@ static void show_state(const struct ctl_description *d, const char *label, yyjso
     }
 }
 
-static void show_truth(const struct ctl_description *d, const char *label, yyjson_val *val)
+static void show_bool(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     ctl_page_field(d->page, label, yyjson_get_bool(val) ? TT_STR("True") : TT_STR("False"));
 }
@@ -244,20 +244,20 @@ static void show_container(const struct ctl_description *d, yyjson_val *containe
         {"Container ID", "containerID", describe_if_any},
         {"Image ID", "imageID", describe_if_any},
     };
-    static const struct describe_field wish[] = {
+    static const struct describe_field spec_fields[] = {
         {"Image", "image", describe_text},        {"Ports", "ports", show_ports},
-        {"Host Ports", "ports", show_host_ports}, {"Command", "command", describe_words},
-        {"Args", "args", describe_words},
+        {"Host Ports", "ports", show_host_ports}, {"Command", "command", describe_strings},
+        {"Args", "args", describe_strings},
     };
     static const struct describe_field states[] = {
         {"State", "state", show_state},
         {"Last State", "lastState", show_state},
-        {"Ready", "ready", show_truth},
+        {"Ready", "ready", show_bool},
         {"Restart Count", "restartCount", describe_text},
     };
     static const struct describe_field rest[] = {
-        {"Limits", "resources.limits", describe_amounts},
-        {"Requests", "resources.requests", describe_amounts},
+        {"Limits", "resources.limits", describe_quantities},
+        {"Requests", "resources.requests", describe_quantities},
         {"Liveness", "livenessProbe", show_probe},
         {"Readiness", "readinessProbe", show_probe},
         {"Startup", "startupProbe", show_probe},
@@ -271,7 +271,7 @@ static void show_container(const struct ctl_description *d, yyjson_val *containe
     if (status != NULL) {
         describe_fields(d, status, identity, DESCRIBE_COUNT(identity));
     }
-    describe_fields(d, container, wish, DESCRIBE_COUNT(wish));
+    describe_fields(d, container, spec_fields, DESCRIBE_COUNT(spec_fields));
     if (status != NULL) {
         describe_fields(d, status, states, DESCRIBE_COUNT(states));
     }

@@ -99,10 +99,10 @@ static void add(struct tt_quantity *sum, yyjson_val *amounts, const char *resour
     }
 }
 
-static struct tt_quantity taken_by(yyjson_val *pod, const char *use, const char *resource)
+static struct tt_quantity pod_total(yyjson_val *pod, const char *use, const char *resource)
 {
     struct tt_quantity sum = {.nano = 0};
-    struct tt_quantity most = {.nano = 0};
+    struct tt_quantity init_max = {.nano = 0};
     yyjson_val *container;
     yyjson_arr_iter iter = yyjson_arr_iter_with(tt_json_get(pod, "spec.containers"));
     while ((container = yyjson_arr_iter_next(&iter)) != NULL) {
@@ -111,32 +111,32 @@ static struct tt_quantity taken_by(yyjson_val *pod, const char *use, const char 
     iter = yyjson_arr_iter_with(tt_json_get(pod, "spec.initContainers"));
     while ((container = yyjson_arr_iter_next(&iter)) != NULL) {
         yyjson_val *amounts = yyjson_obj_get(yyjson_obj_get(container, "resources"), use);
-        struct tt_quantity alone = {.nano = 0};
-        bool stays = tt_str_eq_c(tt_json_get_str(container, "restartPolicy"), "Always");
-        add(stays ? &sum : &alone, amounts, resource);
-        if (tt_quantity_cmp(&alone, &most) > 0) {
-            most = alone;
+        struct tt_quantity init_amount = {.nano = 0};
+        bool is_sidecar = tt_str_eq_c(tt_json_get_str(container, "restartPolicy"), "Always");
+        add(is_sidecar ? &sum : &init_amount, amounts, resource);
+        if (tt_quantity_cmp(&init_amount, &init_max) > 0) {
+            init_max = init_amount;
         }
     }
-    struct tt_quantity taken = tt_quantity_cmp(&most, &sum) > 0 ? most : sum;
-    if (taken.nano > 0) {
-        add(&taken, tt_json_get(pod, "spec.overhead"), resource);
+    struct tt_quantity total = tt_quantity_cmp(&init_max, &sum) > 0 ? init_max : sum;
+    if (total.nano > 0) {
+        add(&total, tt_json_get(pod, "spec.overhead"), resource);
     }
-    return taken;
+    return total;
 }
 
 /* Adds a cell with the amount and its share of the node's allocatable, such as "500m (12%)". */
 static void add_share(const struct ctl_description *d, struct ctl_table *table,
-                      const struct tt_quantity *taken, const char *resource)
+                      const struct tt_quantity *total, const char *resource)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 256);
     char digits[TT_QUANTITY_TEXT_SIZE];
-    struct tt_quantity whole = {.nano = 0};
-    add(&whole, tt_json_get(d->object, "status.allocatable"), resource);
-    tt_buf_append(&text, digits, tt_quantity_format(taken, digits));
-    if (whole.nano > 0 && whole.nano <= INT64_MAX * (tt_i128)1000000000) {
-        tt_buf_printf(&text, " (%lld%%)", (long long)(taken->nano / (whole.nano / 100 + 1)));
+    struct tt_quantity allocatable = {.nano = 0};
+    add(&allocatable, tt_json_get(d->object, "status.allocatable"), resource);
+    tt_buf_append(&text, digits, tt_quantity_format(total, digits));
+    if (allocatable.nano > 0 && allocatable.nano <= INT64_MAX * (tt_i128)1000000000) {
+        tt_buf_printf(&text, " (%lld%%)", (long long)(total->nano / (allocatable.nano / 100 + 1)));
     }
     ctl_table_cell(table, tt_buf_view(&text));
 }
@@ -150,12 +150,12 @@ static void add_pod(const struct ctl_description *d, struct ctl_table *table, yy
     ctl_table_cell(table, tt_json_get_str(pod, "metadata.name"));
     for (size_t i = 0; i < SHOWN_RESOURCES; i++) {
         for (size_t use = 0; use < USES; use++) {
-            struct tt_quantity taken = taken_by(pod, uses[use], resources[i]);
-            add_share(d, table, &taken, resources[i]);
+            struct tt_quantity total = pod_total(pod, uses[use], resources[i]);
+            add_share(d, table, &total, resources[i]);
             if (sums[i][use].nano == 0) {
-                sums[i][use].format = taken.format;
+                sums[i][use].format = total.format;
             }
-            (void)tt_quantity_add(&sums[i][use], &taken); /* on overflow, the sum is unchanged */
+            (void)tt_quantity_add(&sums[i][use], &total); /* on overflow, the sum is unchanged */
         }
     }
     ctl_age(tt_json_get_str(pod, "metadata.creationTimestamp"), d->now_ms, &age);
@@ -209,15 +209,15 @@ void describe_node(const struct ctl_description *d)
         {"Name", "metadata.name", describe_text},
         {"Roles", "metadata.labels", show_roles},
         {"Labels", "metadata.labels", describe_pairs},
-        {"Annotations", "metadata.annotations", describe_notes},
+        {"Annotations", "metadata.annotations", describe_annotations},
         {"CreationTimestamp", "metadata.creationTimestamp", describe_time},
         {"DeletionTimestamp", "metadata.deletionTimestamp", describe_time},
         {"Taints", "spec.taints", show_taints},
         {"Unschedulable", "spec.unschedulable", show_cordon},
         {"Conditions", "status.conditions", describe_conditions},
         {"Addresses", "status.addresses", show_addresses},
-        {"Capacity", "status.capacity", describe_amounts},
-        {"Allocatable", "status.allocatable", describe_amounts},
+        {"Capacity", "status.capacity", describe_quantities},
+        {"Allocatable", "status.allocatable", describe_quantities},
         {"System Info", "status.nodeInfo", show_system},
         {"PodCIDR", "spec.podCIDR", describe_if_any},
     };

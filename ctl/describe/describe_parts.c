@@ -4,7 +4,7 @@
 #include "ctl/common/selector.h"
 #include "ctl/describe/events.h"
 
-enum { VALUE_SIZE_MAX = 4 << 20, FORMATTED_SIZE_MAX = 64 << 10, NOTE_SIZE_MAX = 200 };
+enum { VALUE_SIZE_MAX = 4 << 20, FORMATTED_SIZE_MAX = 64 << 10, ANNOTATION_SIZE_MAX = 200 };
 
 void describe_fields(const struct ctl_description *d, yyjson_val *root,
                      const struct describe_field *fields, size_t count)
@@ -113,7 +113,7 @@ void describe_owner(const struct ctl_description *d, const char *label, yyjson_v
 /* ---- multiple values, one per line ---- */
 
 static void show_map(const struct ctl_description *d, const char *label, yyjson_val *map,
-                     const char *between)
+                     const char *separator)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, VALUE_SIZE_MAX);
@@ -121,7 +121,7 @@ static void show_map(const struct ctl_description *d, const char *label, yyjson_
     yyjson_val *key;
     while ((key = yyjson_obj_iter_next(&iter)) != NULL) {
         tt_buf_str(&text, tt_json_str_of(key));
-        tt_buf_c(&text, between);
+        tt_buf_c(&text, separator);
         describe_scalar(&text, yyjson_obj_iter_get_val(key));
         tt_buf_char(&text, '\n');
     }
@@ -133,7 +133,7 @@ void describe_pairs(const struct ctl_description *d, const char *label, yyjson_v
     show_map(d, label, val, "=");
 }
 
-void describe_notes(const struct ctl_description *d, const char *label, yyjson_val *val)
+void describe_annotations(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, VALUE_SIZE_MAX);
@@ -144,21 +144,21 @@ void describe_notes(const struct ctl_description *d, const char *label, yyjson_v
         struct tt_str value = tt_json_str_of(yyjson_obj_iter_get_val(key));
         if (!tt_str_ends(name, TT_STR("last-applied-configuration"))) { /* a copy of the object */
             tt_buf_printf(&text, "%.*s: %.*s%s\n", TT_STR_ARG(name),
-                          TT_STR_ARG(tt_str_head(value, NOTE_SIZE_MAX)),
-                          value.len > NOTE_SIZE_MAX ? "…" : "");
+                          TT_STR_ARG(tt_str_head(value, ANNOTATION_SIZE_MAX)),
+                          value.len > ANNOTATION_SIZE_MAX ? "…" : "");
         }
     }
     ctl_page_field(d->page, label, tt_buf_view(&text));
 }
 
-void describe_notes_if_any(const struct ctl_description *d, const char *label, yyjson_val *val)
+void describe_annotations_if_any(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     if (yyjson_obj_size(val) > 0) {
-        describe_notes(d, label, val);
+        describe_annotations(d, label, val);
     }
 }
 
-void describe_words(const struct ctl_description *d, const char *label, yyjson_val *val)
+void describe_strings(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, VALUE_SIZE_MAX);
@@ -174,7 +174,7 @@ void describe_words(const struct ctl_description *d, const char *label, yyjson_v
 }
 
 /* Shows resource names and their quantities as a section. */
-void describe_amounts(const struct ctl_description *d, const char *label, yyjson_val *val)
+void describe_quantities(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, VALUE_SIZE_MAX);

@@ -26,12 +26,12 @@ void describe_text(const struct ctl_description *d, const char *label, yyjson_va
 void describe_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_time(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_pairs(const struct ctl_description *d, const char *label, yyjson_val *val);
-void describe_notes(const struct ctl_description *d, const char *label, yyjson_val *val);
-void describe_notes_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
-void describe_words(const struct ctl_description *d, const char *label, yyjson_val *val);
+void describe_annotations(const struct ctl_description *d, const char *label, yyjson_val *val);
+void describe_annotations_if_any(const struct ctl_description *d, const char *label, yyjson_val *val);
+void describe_strings(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_selector(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_owner(const struct ctl_description *d, const char *label, yyjson_val *val);
-void describe_amounts(const struct ctl_description *d, const char *label, yyjson_val *val);
+void describe_quantities(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_conditions(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_containers(const struct ctl_description *d, const char *label, yyjson_val *val);
 void describe_volumes(const struct ctl_description *d, const char *label, yyjson_val *val);

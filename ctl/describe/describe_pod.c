@@ -14,9 +14,9 @@ static void show_node(const struct ctl_description *d, const char *label, yyjson
 /* Shows the phase, or "Terminating" if the Pod is being deleted. */
 static void show_status(const struct ctl_description *d, const char *label, yyjson_val *val)
 {
-    bool is_leaving = tt_json_get(val, "metadata.deletionTimestamp") != NULL;
+    bool is_deleting = tt_json_get(val, "metadata.deletionTimestamp") != NULL;
     ctl_page_field(d->page, label,
-                   is_leaving ? TT_STR("Terminating") : tt_json_get_str(val, "status.phase"));
+                   is_deleting ? TT_STR("Terminating") : tt_json_get_str(val, "status.phase"));
 }
 
 static void show_addresses(const struct ctl_description *d, const char *label, yyjson_val *val)
@@ -69,7 +69,7 @@ void describe_pod(const struct ctl_description *d)
         {"Node", "", show_node},
         {"Start Time", "status.startTime", describe_time},
         {"Labels", "metadata.labels", describe_pairs},
-        {"Annotations", "metadata.annotations", describe_notes},
+        {"Annotations", "metadata.annotations", describe_annotations},
         {"Status", "", show_status},
         {"Reason", "status.reason", describe_if_any},
         {"Message", "status.message", describe_if_any},

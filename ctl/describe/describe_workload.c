@@ -12,7 +12,7 @@ void describe_template(const struct ctl_description *d, const char *label, yyjso
 {
     static const struct describe_field fields[] = {
         {"Labels", "metadata.labels", describe_pairs},
-        {"Annotations", "metadata.annotations", describe_notes_if_any},
+        {"Annotations", "metadata.annotations", describe_annotations_if_any},
         {"Service Account", "spec.serviceAccountName", describe_if_any},
         {"Init Containers", "spec.initContainers", describe_containers},
         {"Containers", "spec.containers", describe_containers},
@@ -63,9 +63,9 @@ static void show_min_ready(const struct ctl_description *d, const char *label, y
 static bool is_revision_of(yyjson_val *set, yyjson_val *deployment)
 {
     static const char path[] = "metadata.annotations";
-    struct tt_str wanted = tt_json_str_of(yyjson_obj_get(tt_json_get(deployment, path), REVISION));
-    return wanted.len > 0 &&
-           tt_str_eq(wanted, tt_json_str_of(yyjson_obj_get(tt_json_get(set, path), REVISION)));
+    struct tt_str revision = tt_json_str_of(yyjson_obj_get(tt_json_get(deployment, path), REVISION));
+    return revision.len > 0 &&
+           tt_str_eq(revision, tt_json_str_of(yyjson_obj_get(tt_json_get(set, path), REVISION)));
 }
 
 /* Shows the new ReplicaSet or, without `is_new`, the old ones, as "web-5d8 (2/3 replicas
@@ -95,7 +95,7 @@ void describe_deployment(const struct ctl_description *d)
         {"CreationTimestamp", "metadata.creationTimestamp", describe_time},
         {"DeletionTimestamp", "metadata.deletionTimestamp", describe_time},
         {"Labels", "metadata.labels", describe_pairs},
-        {"Annotations", "metadata.annotations", describe_notes},
+        {"Annotations", "metadata.annotations", describe_annotations},
         {"Selector", "spec.selector", describe_selector},
         {"Replicas", "", show_replicas},
         {"StrategyType", "spec.strategy.type", describe_text},
@@ -155,7 +155,7 @@ void describe_replicaset(const struct ctl_description *d)
         {"DeletionTimestamp", "metadata.deletionTimestamp", describe_time},
         {"Selector", "spec.selector", describe_selector},
         {"Labels", "metadata.labels", describe_pairs},
-        {"Annotations", "metadata.annotations", describe_notes},
+        {"Annotations", "metadata.annotations", describe_annotations},
         {"Controlled By", "metadata.ownerReferences", describe_owner},
         {"Replicas", "", show_current},
         {"Pods Status", "", describe_phases},

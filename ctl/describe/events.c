@@ -81,22 +81,22 @@ static void add_row(struct ctl_table *table, const struct ctl_event_query *query
     ctl_table_cell(table, tt_str_trim(tt_json_get_str(event, "message")));
 }
 
-static struct ctl_table *table_for(const struct ctl_event_query *query, bool with_head)
+static struct ctl_table *table_for(const struct ctl_event_query *query, bool with_header)
 {
     size_t columns = 4u + query->with_namespace + query->with_object;
     struct ctl_table *table = ctl_table_new(columns);
-    if (with_head && query->with_namespace) {
+    if (with_header && query->with_namespace) {
         ctl_table_c(table, "NAMESPACE");
     }
-    if (with_head) {
+    if (with_header) {
         ctl_table_c(table, "LAST SEEN");
         ctl_table_c(table, "TYPE");
         ctl_table_c(table, "REASON");
     }
-    if (with_head && query->with_object) {
+    if (with_header && query->with_object) {
         ctl_table_c(table, "OBJECT");
     }
-    if (with_head) {
+    if (with_header) {
         ctl_table_c(table, "MESSAGE");
     }
     return table;
@@ -165,15 +165,15 @@ void ctl_event_write(yyjson_val *event, uint64_t now_ms, struct tt_buf *buf)
 int ctl_events_write(struct ctl_session *session, const struct ctl_event_query *query,
                      struct tt_buf *buf, struct tt_buf *ret_version, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_events_path(query, &path);
-    int r = ctl_list(session, tt_buf_view(&path), &answer, err);
+    int r = ctl_list(session, tt_buf_view(&path), &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     write_sorted(query, yyjson_obj_get(root, "items"), buf);
     if (ret_version != NULL) {
         tt_buf_str(ret_version, tt_json_get_str(root, "metadata.resourceVersion"));

@@ -41,7 +41,7 @@ static void write_reason(struct tt_buf *text, yyjson_val *of)
 /* ---- pods ---- */
 
 /* Reports whether a waiting reason is a normal part of startup. */
-static bool is_beginning(struct tt_str reason)
+static bool is_starting(struct tt_str reason)
 {
     return tt_str_eq_c(reason, "ContainerCreating") || tt_str_eq_c(reason, "PodInitializing");
 }
@@ -49,11 +49,11 @@ static bool is_beginning(struct tt_str reason)
 static bool find_in_container(yyjson_val *status, struct tt_buf *text)
 {
     yyjson_val *waiting = tt_json_get(status, "state.waiting");
-    yyjson_val *ended = tt_json_get(status, "state.terminated");
+    yyjson_val *terminated = tt_json_get(status, "state.terminated");
     yyjson_val *last = tt_json_get(status, "lastState.terminated");
-    yyjson_val *exit = last != NULL ? last : ended;
-    bool is_broken = waiting != NULL && !is_beginning(tt_json_get_str(waiting, "reason"));
-    bool is_failed = ended != NULL && tt_json_get_i64(ended, "exitCode", 0) != 0;
+    yyjson_val *exit = last != NULL ? last : terminated;
+    bool is_broken = waiting != NULL && !is_starting(tt_json_get_str(waiting, "reason"));
+    bool is_failed = terminated != NULL && tt_json_get_i64(terminated, "exitCode", 0) != 0;
     bool is_unready = tt_json_get(status, "state.running") != NULL &&
                       yyjson_is_false(yyjson_obj_get(status, "ready"));
     if (!is_broken && !is_failed && !is_unready) {
@@ -64,7 +64,7 @@ static bool find_in_container(yyjson_val *status, struct tt_buf *text)
         tt_buf_c(text, "is running but not ready: its readiness probe has not succeeded");
     } else {
         tt_buf_c(text, is_broken ? "waits: " : "has terminated: ");
-        write_reason(text, is_broken ? waiting : ended);
+        write_reason(text, is_broken ? waiting : terminated);
     }
     if (exit != NULL) {
         tt_buf_printf(text, " (exit code %lld, %lld restarts)",
@@ -94,16 +94,16 @@ static void find_in_pod(yyjson_val *pod, yyjson_val *related, struct ctl_cause *
 {
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
     struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
-    yyjson_val *unplaced = tt_condition_with_status(pod, "PodScheduled", "False");
+    yyjson_val *unscheduled = tt_condition_with_status(pod, "PodScheduled", "False");
     yyjson_val *unready = tt_condition_with_status(pod, "Ready", "False");
     (void)related;
     if (tt_str_eq_c(phase, "Failed")) {
         tt_buf_c(&cause->text, "has failed: ");
         write_reason(&cause->text, yyjson_obj_get(pod, "status"));
         (void)find_in_containers(pod, &cause->text);
-    } else if (unplaced != NULL) {
+    } else if (unscheduled != NULL) {
         tt_buf_c(&cause->text, "is not scheduled: ");
-        tt_buf_str(&cause->text, tt_json_get_str(unplaced, "message"));
+        tt_buf_str(&cause->text, tt_json_get_str(unscheduled, "message"));
     } else if (tt_str_eq_c(phase, "Succeeded") || find_in_containers(pod, &cause->text)) {
         return;
     } else if (node.len == 0) {
@@ -139,7 +139,7 @@ static int64_t revision_of(yyjson_val *set)
 
 /* Reports whether a Pod or ReplicaSet is ready. `is_pod` is needed because list items have no
  * kind. */
-static bool is_fine(bool is_pod, yyjson_val *item)
+static bool is_item_ready(bool is_pod, yyjson_val *item)
 {
     char missing[TT_MISSING_SIZE];
     struct ctl_cause cause;
@@ -148,13 +148,13 @@ static bool is_fine(bool is_pod, yyjson_val *item)
     }
     ctl_cause_init(&cause);
     find_in_pod(item, NULL, &cause);
-    bool is_fine = cause.text.len == 0;
+    bool is_ready = cause.text.len == 0;
     ctl_cause_fini(&cause);
-    return is_fine;
+    return is_ready;
 }
 
 /* Sets cause->next to the newest dependent that is not ready. */
-static void lead_to(yyjson_val *owner, yyjson_val *related, const char *kind,
+static void pick_dependent(yyjson_val *owner, yyjson_val *related, const char *kind,
                     struct ctl_cause *cause)
 {
     bool is_pod = strcmp(kind, "Pod") == 0;
@@ -162,7 +162,7 @@ static void lead_to(yyjson_val *owner, yyjson_val *related, const char *kind,
     size_t i, n, count = 0;
     yyjson_arr_foreach(related, i, n, item)
     {
-        if (is_owned_by(item, tt_json_get_str(owner, "metadata.uid")) && !is_fine(is_pod, item)) {
+        if (is_owned_by(item, tt_json_get_str(owner, "metadata.uid")) && !is_item_ready(is_pod, item)) {
             best = best == NULL || revision_of(item) > revision_of(best) ? item : best;
             count++;
         }
@@ -188,7 +188,7 @@ static void find_in_deployment(yyjson_val *object, yyjson_val *related, struct c
 {
     find_by_state(object, NULL, cause);
     if (cause->text.len > 0) {
-        lead_to(object, related, "ReplicaSet", cause);
+        pick_dependent(object, related, "ReplicaSet", cause);
     }
 }
 
@@ -196,13 +196,13 @@ static void find_in_set(yyjson_val *object, yyjson_val *related, struct ctl_caus
 {
     find_by_state(object, NULL, cause);
     if (cause->text.len > 0) {
-        lead_to(object, related, "Pod", cause);
+        pick_dependent(object, related, "Pod", cause);
     }
 }
 
 static void find_in_job(yyjson_val *job, yyjson_val *related, struct ctl_cause *cause)
 {
-    int64_t wanted = tt_json_get_i64(job, "spec.completions", 1);
+    int64_t desired = tt_json_get_i64(job, "spec.completions", 1);
     int64_t done = tt_json_get_i64(job, "status.succeeded", 0);
     yyjson_val *failed = tt_condition_with_status(job, "Failed", "True");
     if (failed != NULL) {
@@ -212,10 +212,10 @@ static void find_in_job(yyjson_val *job, yyjson_val *related, struct ctl_cause *
         tt_buf_c(&cause->text, "is suspended");
     } else if (tt_condition_with_status(job, "Complete", "True") == NULL) {
         tt_buf_printf(&cause->text, "%lld of %lld pods have succeeded", (long long)done,
-                      (long long)wanted);
+                      (long long)desired);
     }
     if (cause->text.len > 0) {
-        lead_to(job, related, "Pod", cause);
+        pick_dependent(job, related, "Pod", cause);
     }
 }
 
@@ -290,7 +290,7 @@ static yyjson_val *entry_named(yyjson_val *stack, struct tt_str name)
     return NULL;
 }
 
-bool ctl_cause_ask_stack(yyjson_val *stack, const struct ctl_object_id *id, struct ctl_cause *cause)
+bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id, struct ctl_cause *cause)
 {
     yyjson_val *entry;
     size_t i, n;
@@ -339,13 +339,13 @@ static size_t pool_step_of(yyjson_val *member)
     while (step < POOL_STEPS && !is_at(member, pool_steps[step].step)) {
         step++;
     }
-    bool is_to_stay = tt_json_get_str(member, "message").len == 0;
-    return step == POOL_STEPS - 1 && is_to_stay ? POOL_STEPS : step;
+    bool is_kept = tt_json_get_str(member, "message").len == 0;
+    return step == POOL_STEPS - 1 && is_kept ? POOL_STEPS : step;
 }
 
 /* Returns the object that blocks a member. A member's objects are named after it, and the DNS
  * records after the pool. */
-static struct ctl_object_id part_of(yyjson_val *pool, yyjson_val *member)
+static struct ctl_object_id blocker_of(yyjson_val *pool, yyjson_val *member)
 {
     struct tt_str kind = tt_str_c(pool_steps[pool_step_of(member)].kind);
     bool is_record = tt_str_eq_c(kind, "DNSRecordSet");
@@ -380,7 +380,7 @@ static void find_in_pool(yyjson_val *pool, yyjson_val *related, struct ctl_cause
         tt_buf_printf(&cause->text, "; %.*s: %s%s%.*s", TT_STR_ARG(tt_json_get_str(first, "name")),
                       pool_steps[first_step].step, message.len > 0 ? ", " : "",
                       TT_STR_ARG(message));
-        cause->next = part_of(pool, first);
+        cause->next = blocker_of(pool, first);
         cause->more = count - 1;
     }
 }

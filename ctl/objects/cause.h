@@ -29,7 +29,7 @@ void ctl_cause_fini(struct ctl_cause *cause);
 void ctl_cause_find(yyjson_val *object, yyjson_val *related, struct ctl_cause *cause);
 /* Fills `cause` from the Stack's status entry for the object `id`, which need not exist. Returns
  * false if the Stack does not list the object. */
-bool ctl_cause_ask_stack(yyjson_val *stack, const struct ctl_object_id *id,
+bool ctl_cause_from_stack(yyjson_val *stack, const struct ctl_object_id *id,
                          struct ctl_cause *cause);
 
 #endif

@@ -60,22 +60,22 @@ static void write_link(struct chain *chain, const struct ctl_object_id *id, size
 
 /* ---- Stack status ---- */
 
-static int ask_own_stack(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
+static int check_owning_stack(struct chain *chain, yyjson_val *object, const struct ctl_object_id *id,
                          struct ctl_cause *cause, struct tt_err *err)
 {
     yyjson_val *annotations = tt_json_get(object, "metadata.annotations"), *stack = NULL;
     struct ctl_object_id owner = {TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""),
-                                  tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_MARK))};
+                                  tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION))};
     if (owner.name.len == 0 || !tt_str_cut(&owner.name, '/', &owner.ns)) {
         return TT_OK;
     }
     int r = chain->reader->get(chain->reader->ctx, &owner, &stack, err);
-    (void)(r == TT_OK && ctl_cause_ask_stack(stack, id, cause)); /* nothing to add if it is not listed */
+    (void)(r == TT_OK && ctl_cause_from_stack(stack, id, cause)); /* nothing to add if it is not listed */
     return r;
 }
 
 /* Searches the Stacks in the namespace of a missing object for one that is about to create it. */
-static int ask_stacks(struct chain *chain, const struct ctl_object_id *id, struct ctl_cause *cause,
+static int search_stacks(struct chain *chain, const struct ctl_object_id *id, struct ctl_cause *cause,
                       struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
@@ -92,7 +92,7 @@ static int ask_stacks(struct chain *chain, const struct ctl_object_id *id, struc
     int r = chain->reader->list(chain->reader->ctx, tt_buf_view(&path), &stacks, err);
     yyjson_arr_foreach(stacks, i, n, stack)
     {
-        if (r == TT_OK && ctl_cause_ask_stack(stack, id, cause)) {
+        if (r == TT_OK && ctl_cause_from_stack(stack, id, cause)) {
             return TT_OK;
         }
     }
@@ -120,14 +120,14 @@ static int find_cause(struct chain *chain, yyjson_val *object, const struct ctl_
 {
     yyjson_val *related = NULL;
     if (object == NULL) {
-        int r = ask_stacks(chain, id, cause, err);
+        int r = search_stacks(chain, id, cause, err);
         return r != TT_OK || cause->text.len > 0
                    ? r
                    : TT_FAIL(err, TT_ENOTFOUND, "not found, and no Stack is about to create it");
     }
     int r = read_related(chain, object, &related, err);
     ctl_cause_find(object, related, cause);
-    return r == TT_OK && cause->text.len == 0 ? ask_own_stack(chain, object, id, cause, err) : r;
+    return r == TT_OK && cause->text.len == 0 ? check_owning_stack(chain, object, id, cause, err) : r;
 }
 
 /* Appends the newest warning Event of the chain's last object, unless its message is already
@@ -150,8 +150,8 @@ static int write_warning(struct chain *chain, struct tt_err *err)
     int r = chain->reader->list(chain->reader->ctx, tt_buf_view(&path), &events, err);
     yyjson_val *event = r == TT_OK ? ctl_events_last(events) : NULL;
     struct tt_str message = tt_str_trim(tt_json_get_str(event, "message"));
-    bool is_told = tt_str_find_str(tt_buf_view(chain->text), message) >= 0;
-    if (event != NULL && !is_told) {
+    bool is_shown = tt_str_find_str(tt_buf_view(chain->text), message) >= 0;
+    if (event != NULL && !is_shown) {
         indent(chain, "  ");
         tt_buf_c(chain->text, "last warning: ");
         ctl_event_write(event, chain->reader->now_ms, chain->text);
@@ -188,8 +188,8 @@ static bool find_owner(yyjson_val *object, const struct ctl_object_id *id,
 {
     yyjson_val *owner;
     size_t i, n;
-    struct tt_str mark =
-        tt_json_str_of(yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_MARK));
+    struct tt_str stack_ref =
+        tt_json_str_of(yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_STACK_ANNOTATION));
     yyjson_arr_foreach(tt_json_get(object, "metadata.ownerReferences"), i, n, owner)
     {
         if (yyjson_is_true(yyjson_obj_get(owner, "controller"))) {
@@ -200,8 +200,8 @@ static bool find_owner(yyjson_val *object, const struct ctl_object_id *id,
         }
     }
     *ret_owner =
-        (struct ctl_object_id){TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""), mark};
-    return mark.len > 0 && tt_str_cut(&ret_owner->name, '/', &ret_owner->ns);
+        (struct ctl_object_id){TT_STR("infra.tutti.dev/v1"), TT_STR("Stack"), TT_STR(""), stack_ref};
+    return stack_ref.len > 0 && tt_str_cut(&ret_owner->name, '/', &ret_owner->ns);
 }
 
 static void write_owners(struct chain *chain, const struct ctl_object_id *id)
@@ -230,13 +230,13 @@ int ctl_chain_write(const struct ctl_chain_reader *reader, const struct ctl_obje
     int r = TT_OK;
     while (r == TT_OK && at.kind.len > 0 && chain.depth < LINKS_MAX) {
         struct ctl_cause cause;
-        struct tt_err unread;
+        struct tt_err read_err;
         bool is_first = chain.depth == 0;
         ctl_cause_init(&cause);
-        tt_err_init(&unread);
-        r = follow(&chain, &at, more, &cause, is_first ? err : &unread);
+        tt_err_init(&read_err);
+        r = follow(&chain, &at, more, &cause, is_first ? err : &read_err);
         if (r != TT_OK && !is_first) {
-            write_link(&chain, &at, more, tt_str_c(tt_err_cause(&unread)));
+            write_link(&chain, &at, more, tt_str_c(tt_err_cause(&read_err)));
             at.kind = TT_STR("");
             r = TT_OK;
         } else {

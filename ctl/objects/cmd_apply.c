@@ -23,7 +23,7 @@
 enum {
     TRIES_MAX = 5,
     PLAN_TRIES_MS = 60000,
-    PLAN_PAUSE_MS = 100, /* between tries beyond TRIES_MAX */
+    PLAN_RETRY_MS = 100, /* between tries beyond TRIES_MAX */
     ARENA_CHUNK = 256 << 10,
     ARENA_MAX = 256 << 20,
     BODY_SIZE_MAX = 8 << 20,
@@ -57,7 +57,7 @@ struct apply {
     struct ctl_prune *prune;             /* NULL without --prune */
     struct tt_kinds *kinds;              /* referenced; defines how lists are merged */
     struct tt_arena *arena;              /* reset for each object */
-    struct ctl_answer answer;            /* the most recent response */
+    struct ctl_response response;            /* the most recent response */
     yyjson_mut_doc *results;             /* a List, for -o json and -o yaml */
     yyjson_mut_val *items;               /* the items array of `results` */
 };
@@ -70,7 +70,7 @@ struct subject {
     struct tt_buf label;                 /* "deployment.apps/hello" */
     yyjson_mut_doc *next_doc;            /* copy with the last-applied annotation */
     yyjson_mut_val *next;                /* root of next_doc; NULL before prepare */
-    const char *verdict;                 /* "created", "configured", "unchanged" */
+    const char *outcome;                 /* "created", "configured", "unchanged" */
 };
 
 /* ---- requests ---- */
@@ -100,19 +100,19 @@ static int send_object(struct apply *apply, const struct subject *subject, bool 
     }
     const struct ctl_request request = {
         .method = create ? "POST" : "PUT", .path = tt_buf_view(&path), .body = tt_buf_view(&text)};
-    return ctl_ask(apply->session, &request, &apply->answer, err);
+    return ctl_send_json(apply->session, &request, &apply->response, err);
 }
 
 /* Reports whether a failed write may be retried. This is safe when the outcome is unknown: the next
  * try reads the object again, so a create that succeeded becomes a merge without changes. */
-static bool is_worth_retrying(int code)
+static bool is_retryable(int code)
 {
     return code == TT_ECONFLICT || code == TT_EEXISTS || code == TT_ECLOSED;
 }
 
 static int create(struct apply *apply, struct subject *subject, struct tt_err *err)
 {
-    subject->verdict = "created";
+    subject->outcome = "created";
     return apply->dry == DRY_CLIENT ? TT_OK : send_object(apply, subject, true, subject->next, err);
 }
 
@@ -127,7 +127,7 @@ static const struct tt_kind *kind_of(const struct apply *apply, const struct sub
 /* Increments spec.attempt of a Stack whose current generation failed, and returns whether it did. A
  * Stack that was rolled back stays idle until its spec changes, and applying the same spec again is
  * a request to retry. */
-static bool try_again(yyjson_mut_doc *doc, yyjson_mut_val *object)
+static bool bump_stack_attempt(yyjson_mut_doc *doc, yyjson_mut_val *object)
 {
     int64_t generation = tt_json_mut_get_i64(object, "metadata.generation", 0);
     int64_t attempt = tt_json_mut_get_i64(object, "spec.attempt", 0);
@@ -143,12 +143,12 @@ static int put_once(struct apply *apply, struct subject *subject, yyjson_mut_val
 {
     struct tt_str before = tt_json_mut_get_str(merged, "metadata.resourceVersion");
     int r = send_object(apply, subject, false, merged, err);
-    subject->verdict = "configured";
+    subject->outcome = "configured";
     if (r == TT_OK && apply->dry == DRY_NONE) {
         struct tt_str after =
-            tt_json_get_str(yyjson_doc_get_root(apply->answer.doc), "metadata.resourceVersion");
+            tt_json_get_str(yyjson_doc_get_root(apply->response.doc), "metadata.resourceVersion");
         /* Defaulting and normalisation may have made the update a no-op. */
-        subject->verdict = tt_str_eq(before, after) ? "unchanged" : "configured";
+        subject->outcome = tt_str_eq(before, after) ? "unchanged" : "configured";
     }
     return r;
 }
@@ -158,13 +158,13 @@ static int put(struct apply *apply, struct subject *subject, yyjson_mut_doc *doc
                struct tt_err *err)
 {
     yyjson_mut_val *merged = yyjson_mut_doc_get_root(doc);
-    subject->verdict = is_same ? "unchanged" : "configured";
+    subject->outcome = is_same ? "unchanged" : "configured";
     if (apply->dry == DRY_CLIENT) {
         return TT_OK;
     }
     int r = is_same ? TT_OK : put_once(apply, subject, merged, err);
-    bool is_left = r == TT_OK && strcmp(subject->verdict, "unchanged") == 0;
-    return is_left && try_again(doc, merged) ? put_once(apply, subject, merged, err) : r;
+    bool is_unchanged = r == TT_OK && strcmp(subject->outcome, "unchanged") == 0;
+    return is_unchanged && bump_stack_attempt(doc, merged) ? put_once(apply, subject, merged, err) : r;
 }
 
 /* Merges the manifest into `live_doc`, the server's object in the arena, and writes the result. */
@@ -175,9 +175,9 @@ static int update(struct apply *apply, struct subject *subject, yyjson_mut_doc *
     yyjson_mut_val *live = yyjson_mut_doc_get_root(live_doc);
     yyjson_mut_val *last = NULL;
     tt_applied_get(apply->arena, live, &last);
-    bool is_folded = kind == NULL || (tt_object_fold(kind, live_doc, live) &&
-                                      tt_object_fold(kind, live_doc, last) &&
-                                      tt_object_fold(kind, subject->next_doc, subject->next));
+    bool is_folded = kind == NULL || (tt_object_normalize(kind, live_doc, live) &&
+                                      tt_object_normalize(kind, live_doc, last) &&
+                                      tt_object_normalize(kind, subject->next_doc, subject->next));
     yyjson_mut_doc *merged_doc = tt_json_new(apply->arena);
     yyjson_mut_val *merged = merged_doc != NULL ? tt_json_copy(merged_doc, live) : NULL;
     if (merged == NULL || !is_folded) {
@@ -195,7 +195,7 @@ static int apply_once(struct apply *apply, struct subject *subject, struct tt_er
     object_path(subject, &path);
     struct tt_err cause;
     tt_err_init(&cause);
-    int r = ctl_get(apply->session, tt_buf_view(&path), &apply->answer, &cause);
+    int r = ctl_get(apply->session, tt_buf_view(&path), &apply->response, &cause);
     if (r == TT_ENOTFOUND) {
         return create(apply, subject, err);
     }
@@ -204,7 +204,7 @@ static int apply_once(struct apply *apply, struct subject *subject, struct tt_er
         *err = cause;
         return r;
     }
-    r = tt_json_parse(apply->arena, tt_buf_view(&apply->answer.body), TT_JSON_DUPLICATES_REFUSE,
+    r = tt_json_parse(apply->arena, tt_buf_view(&apply->response.body), TT_JSON_DUPLICATES_REJECT,
                       NULL, &live, err);
     return r != TT_OK ? r : update(apply, subject, live, err);
 }
@@ -265,8 +265,8 @@ static int check_plan(struct apply *apply, const struct ctl_object *object, stru
         return TT_OK;
     }
     tt_err_init(err);
-    ctl_answer_fini(&apply->answer); /* the conflict is not the error to report */
-    apply->answer.status = 0;
+    ctl_response_fini(&apply->response); /* the conflict is not the error to report */
+    apply->response.status = 0;
     return ctl_plan_check_object(&apply->plan, apply->manifest, object, apply->session,
                                  &apply->planned_at, err);
 }
@@ -279,12 +279,12 @@ static int apply_object(struct apply *apply, struct subject *subject, struct tt_
     for (int i = 1; r == TT_OK; i++) {
         tt_err_init(err);
         r = apply_once(apply, subject, err);
-        bool may_go_on = i < TRIES_MAX || tt_clock_ms(tt_clock_real()) < end_ms;
-        if (r == TT_OK || is_pinned || !is_worth_retrying(r) || !may_go_on) {
+        bool may_retry = i < TRIES_MAX || tt_clock_ms(tt_clock_real()) < end_ms;
+        if (r == TT_OK || is_pinned || !is_retryable(r) || !may_retry) {
             return r;
         }
         if (i >= TRIES_MAX) {
-            const struct timespec pause = {.tv_nsec = PLAN_PAUSE_MS * 1000000L};
+            const struct timespec pause = {.tv_nsec = PLAN_RETRY_MS * 1000000L};
             (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
         }
         r = check_plan(apply, subject->object, err);
@@ -294,13 +294,13 @@ static int apply_object(struct apply *apply, struct subject *subject, struct tt_
 
 /* ---- reporting ---- */
 
-static void keep_result(struct apply *apply, const struct subject *subject)
+static void record_result(struct apply *apply, const struct subject *subject)
 {
     yyjson_mut_val *copy = NULL;
     if (apply->dry == DRY_CLIENT) {
         copy = yyjson_mut_val_mut_copy(apply->results, subject->next);
-    } else if (apply->answer.doc != NULL) {
-        copy = yyjson_val_mut_copy(apply->results, yyjson_doc_get_root(apply->answer.doc));
+    } else if (apply->response.doc != NULL) {
+        copy = yyjson_val_mut_copy(apply->results, yyjson_doc_get_root(apply->response.doc));
     }
     (void)yyjson_mut_arr_append(apply->items, copy); /* rejects NULL, which means out of memory */
 }
@@ -315,11 +315,11 @@ static void report(struct apply *apply, const struct subject *subject)
 {
     struct tt_str label = tt_buf_view(&subject->label);
     if (apply->format == CTL_FORMAT_JSON || apply->format == CTL_FORMAT_YAML) {
-        keep_result(apply, subject);
+        record_result(apply, subject);
     } else if (apply->format == CTL_FORMAT_NAME) {
         ctl_print("%.*s\n", TT_STR_ARG(label));
     } else {
-        ctl_print("%.*s %s%s\n", TT_STR_ARG(label), subject->verdict, dry_suffix(apply));
+        ctl_print("%.*s %s%s\n", TT_STR_ARG(label), subject->outcome, dry_suffix(apply));
     }
 }
 
@@ -346,7 +346,7 @@ static int apply_one(struct apply *apply, const struct ctl_object *object)
     tt_buf_init(&subject.label, PATH_SIZE_MAX);
     tt_buf_printf(&subject.label, "%.*s/%.*s", TT_STR_ARG(ctl_object_str(object, "kind")),
                   TT_STR_ARG(subject.name));
-    ctl_answer_fini(&apply->answer);
+    ctl_response_fini(&apply->response);
     int r = apply_object(apply, &subject, &err);
     if (r == TT_OK && apply->prune != NULL) {
         r = ctl_prune_keep(apply->prune, subject.resource, subject.ns, subject.name, &err);
@@ -356,9 +356,9 @@ static int apply_one(struct apply *apply, const struct ctl_object *object)
     } else {
         TT_AUTO_BUF struct tt_buf text;
         tt_buf_init(&text, REPORT_SIZE_MAX);
-        bool is_refusal = apply->answer.status >= 400;
-        ctl_explain_refusal(&text, object, tt_buf_view(&subject.label),
-                            is_refusal ? tt_buf_view(&apply->answer.body) : TT_STR_NONE, &err);
+        bool is_rejected = apply->response.status >= 400;
+        ctl_explain_rejection(&text, object, tt_buf_view(&subject.label),
+                            is_rejected ? tt_buf_view(&apply->response.body) : TT_STR_NONE, &err);
         (void)fprintf(stderr, "%s", text.ptr);
     }
     tt_buf_fini(&subject.label);
@@ -404,9 +404,9 @@ static int prune(struct apply *apply, struct tt_err *err)
 {
     const struct ctl_prune_run run = {.session = apply->session,
                                       .resources = apply->resources,
-                                      .look = apply->dry == DRY_CLIENT,
-                                      .server_only = apply->dry == DRY_SERVER,
-                                      .gone = report_pruned,
+                                      .is_client_dry_run = apply->dry == DRY_CLIENT,
+                                      .is_server_dry_run = apply->dry == DRY_SERVER,
+                                      .pruned = report_pruned,
                                       .ctx = apply};
     return apply->prune != NULL ? ctl_prune_run(apply->prune, &run, err) : TT_OK;
 }
@@ -545,7 +545,7 @@ static int run_apply(const struct ctl_args *args, struct tt_err *err)
     }
     ctl_saved_plan_fini(&apply->plan);
     yyjson_mut_doc_free(apply->results);
-    ctl_answer_fini(&apply->answer);
+    ctl_response_fini(&apply->response);
     ctl_prune_free(apply->prune);
     ctl_resources_free(apply->resources);
     tt_kinds_unref(apply->kinds);

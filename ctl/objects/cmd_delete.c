@@ -17,10 +17,10 @@
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
 
-enum { WAIT_S_DEFAULT = 300, ROUND_MAX = 10000 };
+enum { WAIT_S_DEFAULT = 300, BATCH_MAX = 10000 };
 
 /* An object to delete. */
-struct doomed {
+struct victim {
     const struct ctl_resource *resource; /* borrowed */
     char *ns;                            /* owned; ignored if cluster-scoped */
     char *name;                          /* owned */
@@ -45,32 +45,32 @@ struct removal {
     struct ctl_resources *resources;   /* owned; NULL until loaded */
     struct ctl_targets targets;        /* parsed from the arguments; empty with -f */
     const struct ctl_resource *listed; /* borrowed; the type being listed */
-    struct doomed *doomed;             /* owned; the batch, in deletion order */
+    struct victim *batch;             /* owned; the batch, in deletion order */
     size_t count;
     size_t total;                      /* objects in all batches so far */
     int result;                        /* code of the first failure */
     struct tt_err failure;             /* the first failure */
 };
 
-static void add_doomed(struct removal *removal, const struct ctl_resource *resource,
+static void add_victim(struct removal *removal, const struct ctl_resource *resource,
                        struct tt_str ns, struct tt_str name)
 {
-    removal->doomed =
-        tt_xrealloc(removal->doomed, (removal->count + 1) * sizeof removal->doomed[0]);
+    removal->batch =
+        tt_xrealloc(removal->batch, (removal->count + 1) * sizeof removal->batch[0]);
     removal->total++;
-    removal->doomed[removal->count++] =
-        (struct doomed){.resource = resource, .ns = tt_str_xdup(ns), .name = tt_str_xdup(name)};
+    removal->batch[removal->count++] =
+        (struct victim){.resource = resource, .ns = tt_str_xdup(ns), .name = tt_str_xdup(name)};
 }
 
-static void forget_doomed(struct removal *removal)
+static void clear_batch(struct removal *removal)
 {
     for (size_t i = 0; i < removal->count; i++) {
-        tt_free(removal->doomed[i].ns);
-        tt_free(removal->doomed[i].name);
-        tt_free(removal->doomed[i].uid);
+        tt_free(removal->batch[i].ns);
+        tt_free(removal->batch[i].name);
+        tt_free(removal->batch[i].uid);
     }
-    tt_free(removal->doomed);
-    removal->doomed = NULL;
+    tt_free(removal->batch);
+    removal->batch = NULL;
     removal->count = 0;
 }
 
@@ -95,64 +95,64 @@ static void write_options(const struct removal *removal, struct tt_buf *buf)
     tt_json_object_end(&w);
 }
 
-static void label_of(const struct doomed *doomed, struct tt_buf *label)
+static void label_of(const struct victim *victim, struct tt_buf *label)
 {
     tt_buf_init(label, CTL_PATH_SIZE_MAX);
-    ctl_resource_label(doomed->resource, tt_str_c(doomed->name), label);
+    ctl_resource_label(victim->resource, tt_str_c(victim->name), label);
 }
 
-static void report(const struct removal *removal, const struct doomed *doomed)
+static void report(const struct removal *removal, const struct victim *victim)
 {
     TT_AUTO_BUF struct tt_buf label;
-    label_of(doomed, &label);
+    label_of(victim, &label);
     if (removal->by_name) {
         ctl_print("%s\n", label.ptr);
         return;
     }
-    ctl_print("%s deleted%s%s%s\n", label.ptr, doomed->resource->namespaced ? " from " : "",
-              doomed->resource->namespaced ? doomed->ns : "", removal->dry ? " (server dry run)" : "");
+    ctl_print("%s deleted%s%s%s\n", label.ptr, victim->resource->namespaced ? " from " : "",
+              victim->resource->namespaced ? victim->ns : "", removal->dry ? " (server dry run)" : "");
 }
 
-static int remove_one(struct removal *removal, struct doomed *doomed, struct tt_err *err)
+static int delete_one(struct removal *removal, struct victim *victim, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     tt_buf_init(&body, 4096);
-    ctl_resource_path(doomed->resource, tt_str_c(doomed->ns), tt_str_c(doomed->name), &path);
+    ctl_resource_path(victim->resource, tt_str_c(victim->ns), tt_str_c(victim->name), &path);
     write_options(removal, &body);
     const struct ctl_request request = {
         .method = "DELETE", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    int r = ctl_ask(removal->session, &request, &answer, err);
+    int r = ctl_send_json(removal->session, &request, &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     struct tt_str uid = tt_json_get_str(root, "details.uid");
     uid = uid.len > 0 ? uid : tt_json_get_str(root, "metadata.uid");
-    doomed->uid = uid.len > 0 ? tt_str_xdup(uid) : NULL;
-    report(removal, doomed);
+    victim->uid = uid.len > 0 ? tt_str_xdup(uid) : NULL;
+    report(removal, victim);
     return TT_OK;
 }
 
-static bool is_gone(void *ctx, yyjson_val *object)
+static bool is_deleted(void *ctx, yyjson_val *object)
 {
-    const struct doomed *doomed = ctx;
+    const struct victim *victim = ctx;
     struct tt_str uid = tt_json_get_str(object, "metadata.uid");
-    return object == NULL || !tt_str_eq_c(uid, doomed->uid);
+    return object == NULL || !tt_str_eq_c(uid, victim->uid);
 }
 
-static int wait_gone(struct removal *removal, struct doomed *doomed, uint64_t deadline_ms,
+static int wait_deleted(struct removal *removal, struct victim *victim, uint64_t deadline_ms,
                      struct tt_err *err)
 {
-    const struct ctl_target target = {doomed->resource, tt_str_c(doomed->name)};
+    const struct ctl_target target = {victim->resource, tt_str_c(victim->name)};
     const struct ctl_follow follow = {
-        .ns = tt_str_c(doomed->ns), .deadline_ms = deadline_ms, .check = is_gone, .ctx = doomed};
+        .ns = tt_str_c(victim->ns), .deadline_ms = deadline_ms, .check = is_deleted, .ctx = victim};
     int r = ctl_follow(removal->session, &target, &follow, err);
     if (r == TT_ETIMEOUT) {
         TT_AUTO_BUF struct tt_buf label;
-        label_of(doomed, &label);
+        label_of(victim, &label);
         return TT_WRAP(err, r,
                        "%s still exists (check its finalizers with \"tuttictl get %s -o yaml\", or use --wait=false)",
                        label.ptr, label.ptr);
@@ -161,7 +161,7 @@ static int wait_gone(struct removal *removal, struct doomed *doomed, uint64_t de
 }
 
 /* Records the first failure as the command's result, and prints later ones. */
-static void note_failure(struct removal *removal, int r, const struct tt_err *cause)
+static void record_failure(struct removal *removal, int r, const struct tt_err *cause)
 {
     if (r == TT_OK) {
         return;
@@ -175,29 +175,29 @@ static void note_failure(struct removal *removal, int r, const struct tt_err *ca
 }
 
 /* Deletes the current batch, waits for it if requested, and clears it. */
-static void remove_round(struct removal *removal)
+static void delete_batch(struct removal *removal)
 {
     bool waits = removal->wait && !removal->dry && removal->result == TT_OK;
     for (size_t i = 0; i < removal->count; i++) {
         struct tt_err cause;
         tt_err_init(&cause);
-        int r = remove_one(removal, &removal->doomed[i], &cause);
+        int r = delete_one(removal, &removal->batch[i], &cause);
         if (r != TT_ENOTFOUND || !removal->ignore_not_found) {
-            note_failure(removal, r, &cause);
+            record_failure(removal, r, &cause);
         }
     }
     uint64_t deadline_ms = tt_clock_ms(tt_clock_real()) + removal->timeout_s * 1000;
     for (size_t i = 0; waits && i < removal->count; i++) {
         struct tt_err cause;
         tt_err_init(&cause);
-        int r = removal->doomed[i].uid != NULL
-                    ? wait_gone(removal, &removal->doomed[i], deadline_ms, &cause)
+        int r = removal->batch[i].uid != NULL
+                    ? wait_deleted(removal, &removal->batch[i], deadline_ms, &cause)
                     : TT_OK;
         if (removal->result == TT_OK) { /* report only the first wait that fails */
-            note_failure(removal, r, &cause);
+            record_failure(removal, r, &cause);
         }
     }
-    forget_doomed(removal);
+    clear_batch(removal);
 }
 
 /* ---- selecting objects ---- */
@@ -209,16 +209,16 @@ static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
     yyjson_val *item;
     (void)err;
     while ((item = yyjson_arr_iter_next(&iter)) != NULL) {
-        if (removal->count == ROUND_MAX) {
-            remove_round(removal);
+        if (removal->count == BATCH_MAX) {
+            delete_batch(removal);
         }
-        add_doomed(removal, removal->listed, tt_json_get_str(item, "metadata.namespace"),
+        add_victim(removal, removal->listed, tt_json_get_str(item, "metadata.namespace"),
                    tt_json_get_str(item, "metadata.name"));
     }
     return TT_OK;
 }
 
-static int list_doomed(struct removal *removal, const struct ctl_target *target, struct tt_err *err)
+static int list_victims(struct removal *removal, const struct ctl_target *target, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
@@ -245,7 +245,7 @@ static int from_manifests(struct removal *removal, struct tt_err *err)
         r = ctl_resources_kind(removal->resources, ctl_object_str(object, "apiVersion"),
                                ctl_object_str(object, "kind"), &resource, err);
         if (r == TT_OK) {
-            add_doomed(removal, resource, ns.len > 0 ? ns : ctl_session_namespace(removal->session),
+            add_victim(removal, resource, ns.len > 0 ? ns : ctl_session_namespace(removal->session),
                        ctl_object_str(object, "metadata.name"));
         }
     }
@@ -253,7 +253,7 @@ static int from_manifests(struct removal *removal, struct tt_err *err)
     return r;
 }
 
-static int from_words(struct removal *removal, const struct ctl_args *args, struct tt_err *err)
+static int from_arguments(struct removal *removal, const struct ctl_args *args, struct tt_err *err)
 {
     int r = ctl_targets_parse(removal->resources, args->words, args->word_count, &removal->targets,
                               err);
@@ -262,10 +262,10 @@ static int from_words(struct removal *removal, const struct ctl_args *args, stru
         bool selects =
             removal->all || removal->selection.labels != NULL || removal->selection.fields != NULL;
         if (target->name.len > 0) {
-            add_doomed(removal, target->resource, ctl_session_namespace(removal->session),
+            add_victim(removal, target->resource, ctl_session_namespace(removal->session),
                        target->name);
         } else if (selects) {
-            r = list_doomed(removal, target, err);
+            r = list_victims(removal, target, err);
         } else {
             r = TT_FAIL(err, TT_EBADREQUEST, "no name was specified: specify names, -l SELECTOR or --all");
         }
@@ -310,10 +310,10 @@ static int run_delete(const struct ctl_args *args, struct tt_err *err)
     int r = ctl_resources_load(removal->session, &removal->resources, err);
     if (r == TT_OK) {
         r = removal->files.count > 0 ? from_manifests(removal, err)
-                                     : from_words(removal, args, err);
+                                     : from_arguments(removal, args, err);
     }
     if (r == TT_OK) {
-        remove_round(removal);
+        delete_batch(removal);
     }
     if (r == TT_OK && removal->result != TT_OK) {
         r = removal->result;
@@ -324,7 +324,7 @@ static int run_delete(const struct ctl_args *args, struct tt_err *err)
     if (r == TT_OK && removal->total == 0) {
         (void)fprintf(stderr, "No resources found\n");
     }
-    forget_doomed(removal);
+    clear_batch(removal);
     ctl_resources_free(removal->resources);
 
     return r;

@@ -16,7 +16,7 @@
 
 enum { TEMPLATE_SIZE_MAX = 256 << 20 };
 #define JSONPATH  "jsonpath="
-#define SITE_MARK "site.tutti.dev/site"
+#define SITE_ANNOTATION "site.tutti.dev/site"
 
 struct get {
     struct ctl_selection selection;      /* -l, --field-selector and -A */
@@ -59,7 +59,7 @@ static void print_name(const struct ctl_resource *resource, yyjson_val *object)
 }
 
 /* Adds a copy of the object to the output List. Adds apiVersion and kind, which list items lack. */
-static void keep_object(struct get *get, const struct ctl_resource *resource, yyjson_val *object)
+static void append_object(struct get *get, const struct ctl_resource *resource, yyjson_val *object)
 {
     yyjson_mut_doc *doc = get->objects;
     yyjson_mut_val *copy = yyjson_val_mut_copy(doc, object);
@@ -75,17 +75,17 @@ static void keep_object(struct get *get, const struct ctl_resource *resource, yy
     (void)yyjson_mut_arr_append(get->items, copy); /* rejects NULL, which means out of memory */
 }
 
-static void take_object(struct get *get, const struct ctl_resource *resource, yyjson_val *object)
+static void emit_object(struct get *get, const struct ctl_resource *resource, yyjson_val *object)
 {
     get->found++;
     if (get->format == CTL_FORMAT_NAME) {
         print_name(resource, object);
     } else {
-        keep_object(get, resource, object);
+        append_object(get, resource, object);
     }
 }
 
-static void take_page(struct get *get, const struct ctl_resource *resource, yyjson_val *root)
+static void emit_page(struct get *get, const struct ctl_resource *resource, yyjson_val *root)
 {
     if (is_table_format(get)) {
         ctl_printer_add(get->printer, root);
@@ -94,15 +94,15 @@ static void take_page(struct get *get, const struct ctl_resource *resource, yyjs
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "items"));
     yyjson_val *item;
     while ((item = yyjson_arr_iter_next(&iter)) != NULL) {
-        take_object(get, resource, item);
+        emit_object(get, resource, item);
     }
 }
 
-static int take_listed(void *ctx, yyjson_val *root, struct tt_err *err)
+static int on_list_page(void *ctx, yyjson_val *root, struct tt_err *err)
 {
     struct get *get = ctx;
     (void)err;
-    take_page(get, get->resource, root);
+    emit_page(get, get->resource, root);
     tt_buf_reset(&get->version);
     tt_buf_str(&get->version, tt_json_get_str(root, "metadata.resourceVersion"));
     return TT_OK;
@@ -116,14 +116,14 @@ static int get_list(struct get *get, const struct ctl_target *target, struct tt_
     get->resource = target->resource;
     const struct ctl_listing listing = {.path = tt_buf_view(&path),
                                         .accept = is_table_format(get) ? CTL_ACCEPT_TABLE : NULL,
-                                        .page = take_listed,
+                                        .page = on_list_page,
                                         .ctx = get};
     return ctl_list_pages(get->session, &listing, err);
 }
 
 static int get_named(struct get *get, const struct ctl_target *target, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     if (get->selection.all_namespaces && target->resource->namespaced) {
@@ -135,7 +135,7 @@ static int get_named(struct get *get, const struct ctl_target *target, struct tt
     const struct ctl_request request = {.method = "GET",
                                         .path = tt_buf_view(&path),
                                         .accept = is_table_format(get) ? CTL_ACCEPT_TABLE : NULL};
-    int r = ctl_ask(get->session, &request, &answer, err);
+    int r = ctl_send_json(get->session, &request, &response, err);
     if (r == TT_ENOTFOUND && get->ignore_not_found) {
         tt_err_init(err);
         return TT_OK;
@@ -143,13 +143,13 @@ static int get_named(struct get *get, const struct ctl_target *target, struct tt
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     if (is_table_format(get)) {
         ctl_printer_add(get->printer, root);
         tt_buf_reset(&get->version);
         tt_buf_str(&get->version, tt_json_get_str(root, "metadata.resourceVersion"));
     } else {
-        take_object(get, target->resource, root);
+        emit_object(get, target->resource, root);
     }
     return TT_OK;
 }
@@ -206,18 +206,18 @@ static int watch(struct get *get, struct tt_err *err)
 /* ---- sites ---- */
 
 /* Annotates the most recently added object with the site that it came from. */
-static void mark_site(struct get *get, const char *site)
+static void annotate_site(struct get *get, const char *site)
 {
     yyjson_mut_doc *doc = get->objects;
     yyjson_mut_val *metadata = yyjson_mut_obj_get(yyjson_mut_arr_get_last(get->items), "metadata");
-    yyjson_mut_val *marks = yyjson_mut_obj_get(metadata, "annotations");
-    if (marks == NULL) {
-        marks = yyjson_mut_obj_add_obj(doc, metadata, "annotations");
+    yyjson_mut_val *annotations = yyjson_mut_obj_get(metadata, "annotations");
+    if (annotations == NULL) {
+        annotations = yyjson_mut_obj_add_obj(doc, metadata, "annotations");
     }
-    (void)yyjson_mut_obj_add_strcpy(doc, marks, SITE_MARK, site); /* rejects NULL, which means out of memory */
+    (void)yyjson_mut_obj_add_strcpy(doc, annotations, SITE_ANNOTATION, site); /* rejects NULL, which means out of memory */
 }
 
-static void take_site(void *ctx, const char *site, yyjson_val *root)
+static void on_site_page(void *ctx, const char *site, yyjson_val *root)
 {
     struct get *get = ctx;
     if (is_table_format(get)) {
@@ -231,42 +231,42 @@ static void take_site(void *ctx, const char *site, yyjson_val *root)
         if (get->format == CTL_FORMAT_NAME) {
             ctl_print("%s ", site);
         }
-        take_object(get, get->resource, item);
+        emit_object(get, get->resource, item);
         if (get->format != CTL_FORMAT_NAME) {
-            mark_site(get, site);
+            annotate_site(get, site);
         }
     }
 }
 
-static void show_lists(void *ctx)
+static void on_sites_listed(void *ctx)
 {
     struct get *get = ctx;
     ctl_printer_flush(get->printer);
     (void)fflush(stdout); /* before the first event arrives */
 }
 
-static bool take_site_event(void *ctx, const char *site, const struct ctl_event *event)
+static bool on_site_event(void *ctx, const char *site, const struct ctl_event *event)
 {
     struct get *get = ctx;
     ctl_printer_set_site(get->printer, site);
     return show_event(get, event);
 }
 
-static int get_of_sites(struct get *get, const struct ctl_target *target, struct tt_err *err)
+static int get_from_sites(struct get *get, const struct ctl_target *target, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_collection_path(get->session, &get->selection, target, &path);
     get->resource = target->resource;
-    const struct ctl_sites_question question = {.names = get->sites,
+    const struct ctl_sites_query query = {.names = get->sites,
                                                 .path = tt_buf_view(&path),
                                                 .accept =
                                                     is_table_format(get) ? CTL_ACCEPT_TABLE : NULL,
-                                                .page = take_site,
-                                                .listed = get->watch ? show_lists : NULL,
-                                                .event = get->watch ? take_site_event : NULL,
+                                                .page = on_site_page,
+                                                .listed = get->watch ? on_sites_listed : NULL,
+                                                .event = get->watch ? on_site_event : NULL,
                                                 .ctx = get};
-    return ctl_sites_ask(get->session, &question, err);
+    return ctl_sites_list(get->session, &query, err);
 }
 
 /* ---- all targets ---- */
@@ -285,7 +285,7 @@ static struct ctl_printer *printer_for(const struct get *get, const struct ctl_r
     return ctl_printer_new(&config);
 }
 
-static bool are_several(const struct ctl_targets *targets)
+static bool has_several_types(const struct ctl_targets *targets)
 {
     for (size_t i = 1; i < targets->count; i++) {
         if (targets->items[i].resource != targets->items[0].resource) {
@@ -312,12 +312,12 @@ static void end_table(struct get *get)
  * others: the first is returned, and later ones are printed. */
 static int get_all(struct get *get, struct tt_err *err)
 {
-    bool several = are_several(&get->targets);
+    bool several = has_several_types(&get->targets);
     int first = TT_OK;
     for (size_t i = 0; i < get->targets.count; i++) {
         const struct ctl_target *target = &get->targets.items[i];
-        bool goes_on = i > 0 && target->resource == target[-1].resource;
-        if (!goes_on && i > 0) {
+        bool is_same_type = i > 0 && target->resource == target[-1].resource;
+        if (!is_same_type && i > 0) {
             end_table(get);
         }
         if (get->printer == NULL && is_table_format(get)) {
@@ -326,7 +326,7 @@ static int get_all(struct get *get, struct tt_err *err)
         struct tt_err cause;
         tt_err_init(&cause);
         bool by_name = target->name.len > 0 && !(get->watch && !is_table_format(get));
-        int r = get->sites != NULL ? get_of_sites(get, target, &cause)
+        int r = get->sites != NULL ? get_from_sites(get, target, &cause)
                 : by_name          ? get_named(get, target, &cause)
                                    : get_list(get, target, &cause);
         if (r != TT_OK && first == TT_OK) {
@@ -352,7 +352,7 @@ static void print_objects(struct get *get)
     yyjson_doc_free(doc);
 }
 
-static void say_nothing_found(const struct get *get)
+static void print_not_found(const struct get *get)
 {
     if (get->ignore_not_found || get->watch) {
         return;
@@ -387,7 +387,7 @@ static int show(struct get *get, struct tt_err *err)
     if (is_value_format(get) && (r == TT_OK || get->found > 0) && has_something) {
         print_objects(get);
     } else if (get->found == 0 && r == TT_OK) {
-        say_nothing_found(get);
+        print_not_found(get);
     }
     return r;
 }
@@ -398,11 +398,11 @@ static int prepare_get(const struct ctl_args *args, struct tt_err *err)
     if (!tt_str_starts(tt_str_c(get->output_text), TT_STR(JSONPATH))) {
         return ctl_format_parse(get->output_text, &get->format, err);
     }
-    TT_AUTO_BUF struct tt_buf nothing;
-    tt_buf_init(&nothing, TEMPLATE_SIZE_MAX);
+    TT_AUTO_BUF struct tt_buf scratch;
+    tt_buf_init(&scratch, TEMPLATE_SIZE_MAX);
     get->template = get->output_text + strlen(JSONPATH);
     get->format = CTL_FORMAT_JSON;
-    return ctl_template(NULL, tt_str_c(get->template), &nothing, err);
+    return ctl_template(NULL, tt_str_c(get->template), &scratch, err);
 }
 
 static int resolve_and_show(struct get *get, const struct ctl_args *args, struct tt_err *err)

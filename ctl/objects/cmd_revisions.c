@@ -26,7 +26,7 @@ enum {
 
 /* Annotations that a Deployment keeps during a rollback. StatefulSets and DaemonSets keep all of
  * theirs. */
-static const char *const own_annotations[] = {
+static const char *const preserved_annotations[] = {
     "kubectl.kubernetes.io/last-applied-configuration",
     REVISION,
     "deployment.kubernetes.io/revision-history",
@@ -36,25 +36,25 @@ static const char *const own_annotations[] = {
 
 struct revision {
     int64_t number;       /* higher is newer */
-    yyjson_val *keeper;   /* borrowed; the ReplicaSet or ControllerRevision */
+    yyjson_val *source;   /* borrowed; the ReplicaSet or ControllerRevision */
     yyjson_val *template; /* borrowed from the response */
 };
 /* A workload and its revisions, oldest first. */
 struct history {
-    struct ctl_answer workload;           /* owned */
-    struct ctl_answer keepers;            /* owned; all that match the selector */
+    struct ctl_response workload;           /* owned */
+    struct ctl_response sources;            /* owned; all that match the selector */
     struct revision items[REVISIONS_MAX]; /* those that the workload owns, sorted by number */
     size_t count;
 };
 struct revisions {
     struct ctl_workload *workload; /* owned; freed by run */
-    uint64_t wanted;               /* --to-revision; 0: the previous revision */
+    uint64_t to_revision;               /* --to-revision; 0: the previous revision */
 };
 
 static void history_free(struct history *history)
 {
-    ctl_answer_fini(&history->workload);
-    ctl_answer_fini(&history->keepers);
+    ctl_response_fini(&history->workload);
+    ctl_response_fini(&history->sources);
     tt_free(history);
 }
 
@@ -63,12 +63,12 @@ static yyjson_val *annotation(yyjson_val *object, const char *name)
     return yyjson_obj_get(tt_json_get(object, "metadata.annotations"), name);
 }
 
-static bool is_owned(yyjson_val *keeper, struct tt_str uid)
+static bool is_owned(yyjson_val *source, struct tt_str uid)
 {
     size_t index;
     size_t count;
     yyjson_val *owner;
-    yyjson_arr_foreach(tt_json_get(keeper, "metadata.ownerReferences"), index, count, owner)
+    yyjson_arr_foreach(tt_json_get(source, "metadata.ownerReferences"), index, count, owner)
     {
         if (tt_str_eq(tt_json_get_str(owner, "uid"), uid)) {
             return true;
@@ -79,23 +79,23 @@ static bool is_owned(yyjson_val *keeper, struct tt_str uid)
 
 /* Reads a revision from a ControllerRevision, or from a ReplicaSet, which has the number in an
  * annotation. Returns false if the object holds no revision. */
-static bool read_revision(yyjson_val *keeper, struct revision *ret)
+static bool read_revision(yyjson_val *source, struct revision *ret)
 {
-    yyjson_val *kept = tt_json_get(keeper, "data.spec.template");
+    yyjson_val *stored = tt_json_get(source, "data.spec.template");
     *ret =
-        (struct revision){.number = tt_json_get_i64(keeper, "revision", 0),
-                          .keeper = keeper,
-                          .template = kept != NULL ? kept : tt_json_get(keeper, "spec.template")};
-    return kept != NULL ||
-           tt_str_to_i64(tt_json_str_of(annotation(keeper, REVISION)), &ret->number);
+        (struct revision){.number = tt_json_get_i64(source, "revision", 0),
+                          .source = source,
+                          .template = stored != NULL ? stored : tt_json_get(source, "spec.template")};
+    return stored != NULL ||
+           tt_str_to_i64(tt_json_str_of(annotation(source, REVISION)), &ret->number);
 }
 
-static void add_keeper(struct history *history, yyjson_val *keeper)
+static void add_revision(struct history *history, yyjson_val *source)
 {
     yyjson_val *workload = yyjson_doc_get_root(history->workload.doc);
     struct revision revision;
-    if (!is_owned(keeper, tt_json_get_str(workload, "metadata.uid")) ||
-        !read_revision(keeper, &revision) ||
+    if (!is_owned(source, tt_json_get_str(workload, "metadata.uid")) ||
+        !read_revision(source, &revision) ||
         history->count == REVISIONS_MAX) { /* the controllers keep fewer revisions */
         return;
     }
@@ -107,7 +107,7 @@ static void add_keeper(struct history *history, yyjson_val *keeper)
     history->items[at] = revision;
 }
 
-static int list_keepers(const struct revisions *revisions, const char *kind,
+static int list_revisions(const struct revisions *revisions, const char *kind,
                         struct history *history, struct tt_err *err)
 {
     const struct ctl_workload *workload = revisions->workload;
@@ -126,14 +126,14 @@ static int list_keepers(const struct revisions *revisions, const char *kind,
     ctl_selector_write(&selector,
                        tt_json_get(yyjson_doc_get_root(history->workload.doc), "spec.selector"));
     tt_uri_encode(&path, tt_buf_view(&selector));
-    r = ctl_get(workload->session, tt_buf_view(&path), &history->keepers, err);
+    r = ctl_get(workload->session, tt_buf_view(&path), &history->sources, err);
     size_t index;
     size_t count;
-    yyjson_val *keeper;
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(history->keepers.doc), "items"), index,
-                       count, keeper)
+    yyjson_val *source;
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(history->sources.doc), "items"), index,
+                       count, source)
     {
-        add_keeper(history, keeper);
+        add_revision(history, source);
     }
     return r;
 }
@@ -144,11 +144,11 @@ static int load(const struct revisions *revisions, const struct ctl_target *targ
     TT_AUTO_BUF struct tt_buf path;
     bool is_deployment = tt_str_eq_c(target->resource->kind, "Deployment");
     ctl_workload_path(revisions->workload, target, &path);
-    int r = ctl_workload_check_rolls(revisions->workload, target, err);
+    int r = ctl_workload_check_rollout(revisions->workload, target, err);
     if (r == TT_OK) {
         r = ctl_get(revisions->workload->session, tt_buf_view(&path), &history->workload, err);
     }
-    return r == TT_OK ? list_keepers(revisions, is_deployment ? "ReplicaSet" : "ControllerRevision",
+    return r == TT_OK ? list_revisions(revisions, is_deployment ? "ReplicaSet" : "ControllerRevision",
                                      history, err)
                       : r;
 }
@@ -168,7 +168,7 @@ static int show_one(void *ctx, const struct ctl_target *target, struct tt_err *e
         ctl_table_c(table, "CHANGE-CAUSE");
         for (size_t i = 0; i < history->count; i++) {
             struct tt_str cause =
-                tt_json_str_of(annotation(history->items[i].keeper, CHANGE_CAUSE));
+                tt_json_str_of(annotation(history->items[i].source, CHANGE_CAUSE));
             ctl_table_u64(table, (uint64_t)history->items[i].number);
             ctl_table_cell(table, cause.len > 0 ? cause : TT_STR("<none>"));
         }
@@ -181,31 +181,31 @@ static int show_one(void *ctx, const struct ctl_target *target, struct tt_err *e
 
 /* ---- rollout undo ---- */
 
-static int choose(const struct revisions *revisions, const struct history *history,
+static int choose_revision(const struct revisions *revisions, const struct history *history,
                   const struct revision **ret, struct tt_err *err)
 {
     const char *label = revisions->workload->label.ptr;
-    if (revisions->wanted == 0 && history->count >= 2) {
+    if (revisions->to_revision == 0 && history->count >= 2) {
         *ret = &history->items[history->count - 2];
         return TT_OK;
     }
-    for (size_t i = 0; revisions->wanted > 0 && i < history->count; i++) {
-        if ((uint64_t)history->items[i].number == revisions->wanted) {
+    for (size_t i = 0; revisions->to_revision > 0 && i < history->count; i++) {
+        if ((uint64_t)history->items[i].number == revisions->to_revision) {
             *ret = &history->items[i];
             return TT_OK;
         }
     }
-    if (revisions->wanted == 0) {
+    if (revisions->to_revision == 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "%s has no previous revision", label);
     }
     return TT_FAIL(err, TT_ENOTFOUND, "%s has no revision %llu; run \"tuttictl rollout history %s\"",
-                   label, (unsigned long long)revisions->wanted, label);
+                   label, (unsigned long long)revisions->to_revision, label);
 }
 
-static bool is_own(struct tt_str name)
+static bool is_preserved(struct tt_str name)
 {
-    for (size_t i = 0; i < sizeof own_annotations / sizeof own_annotations[0]; i++) {
-        if (tt_str_eq_c(name, own_annotations[i])) {
+    for (size_t i = 0; i < sizeof preserved_annotations / sizeof preserved_annotations[0]; i++) {
+        if (tt_str_eq_c(name, preserved_annotations[i])) {
             return true;
         }
     }
@@ -214,13 +214,13 @@ static bool is_own(struct tt_str name)
 
 /* Copies the annotations of `from` that are in preserved_annotations or, if `preserved` is false,
  * those that are not. */
-static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from, bool own)
+static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *from, bool preserved)
 {
     yyjson_val *key;
     yyjson_obj_iter iter = yyjson_obj_iter_with(tt_json_get(from, "metadata.annotations"));
     while ((key = yyjson_obj_iter_next(&iter)) != NULL) {
         struct tt_str name = tt_json_str_of(key);
-        if (is_own(name) == own &&
+        if (is_preserved(name) == preserved &&
             !tt_json_put_str(doc, to, name, tt_json_str_of(yyjson_obj_iter_get_val(key)))) {
             return false;
         }
@@ -228,24 +228,24 @@ static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val
     return true;
 }
 
-static bool add_step(yyjson_mut_doc *doc, yyjson_mut_val *steps, const char *path,
+static bool add_operation(yyjson_mut_doc *doc, yyjson_mut_val *operations, const char *path,
                      yyjson_mut_val *value)
 {
-    yyjson_mut_val *step = yyjson_mut_obj(doc);
-    return value != NULL && step != NULL &&
-           tt_json_put_str(doc, step, TT_STR("op"), TT_STR("add")) &&
-           tt_json_put_str(doc, step, TT_STR("path"), tt_str_c(path)) &&
-           tt_json_put(doc, step, TT_STR("value"), value) && yyjson_mut_arr_append(steps, step);
+    yyjson_mut_val *operation = yyjson_mut_obj(doc);
+    return value != NULL && operation != NULL &&
+           tt_json_put_str(doc, operation, TT_STR("op"), TT_STR("add")) &&
+           tt_json_put_str(doc, operation, TT_STR("path"), tt_str_c(path)) &&
+           tt_json_put(doc, operation, TT_STR("value"), value) && yyjson_mut_arr_append(operations, operation);
 }
 
 /* Adds an operation that sets the revision's annotations plus the workload's preserved ones. */
-static bool add_annotations(yyjson_mut_doc *doc, yyjson_mut_val *steps, yyjson_val *workload,
+static bool add_annotations(yyjson_mut_doc *doc, yyjson_mut_val *operations, yyjson_val *workload,
                             yyjson_val *set)
 {
     yyjson_mut_val *annotations = yyjson_mut_obj(doc);
     return annotations != NULL && copy_annotations(doc, annotations, workload, true) &&
            copy_annotations(doc, annotations, set, false) &&
-           add_step(doc, steps, "/metadata/annotations", annotations);
+           add_operation(doc, operations, "/metadata/annotations", annotations);
 }
 
 /* Writes the JSON Patch that restores the revision. Sets *ret_same if the template already
@@ -254,31 +254,31 @@ static bool write_patch(struct tt_arena *arena, yyjson_val *workload,
                         const struct revision *revision, struct tt_buf *body, bool *ret_same)
 {
     yyjson_mut_doc *doc = tt_json_new(arena);
-    yyjson_mut_val *steps = doc != NULL ? yyjson_mut_arr(doc) : NULL;
-    yyjson_mut_val *now =
+    yyjson_mut_val *operations = doc != NULL ? yyjson_mut_arr(doc) : NULL;
+    yyjson_mut_val *current =
         doc != NULL ? yyjson_val_mut_copy(doc, tt_json_get(workload, "spec.template")) : NULL;
     yyjson_mut_val *template = doc != NULL ? yyjson_val_mut_copy(doc, revision->template) : NULL;
-    if (steps == NULL || now == NULL || template == NULL) {
+    if (operations == NULL || current == NULL || template == NULL) {
         return false;
     }
     /* Remove what the controllers add: a ReplicaSet's hash label, and the directive of a
      * ControllerRevision, which is stored as a patch. Each has only one of the two. */
     (void)tt_json_remove(tt_json_mut_get(template, "metadata.labels"), TT_STR("pod-template-hash"));
     (void)tt_json_remove(template, TT_STR("$patch"));
-    *ret_same = tt_json_equal(now, template);
+    *ret_same = tt_json_equal(current, template);
     struct tt_str version = tt_json_get_str(workload, "metadata.resourceVersion");
-    bool is_of_set = tt_str_eq_c(tt_json_get_str(workload, "kind"), "Deployment");
-    bool ok = (!is_of_set || add_annotations(doc, steps, workload, revision->keeper)) &&
-              add_step(doc, steps, "/metadata/resourceVersion",
+    bool is_deployment = tt_str_eq_c(tt_json_get_str(workload, "kind"), "Deployment");
+    bool ok = (!is_deployment || add_annotations(doc, operations, workload, revision->source)) &&
+              add_operation(doc, operations, "/metadata/resourceVersion",
                        yyjson_mut_strncpy(doc, version.ptr, version.len)) &&
-              add_step(doc, steps, "/spec/template", template);
+              add_operation(doc, operations, "/spec/template", template);
     if (ok) {
-        tt_json_mut_write(body, steps);
+        tt_json_mut_write(body, operations);
     }
     return ok && tt_buf_ok(body);
 }
 
-static int go_back(const struct revisions *revisions, const struct ctl_target *target,
+static int roll_back(const struct revisions *revisions, const struct ctl_target *target,
                    struct history *history, struct tt_err *err)
 {
     const char *label = revisions->workload->label.ptr;
@@ -288,7 +288,7 @@ static int go_back(const struct revisions *revisions, const struct ctl_target *t
     if (r == TT_OK && yyjson_is_true(tt_json_get(workload, "spec.paused"))) {
         r = TT_FAIL(err, TT_EBADREQUEST, "%s is paused: set spec.paused to false first", label);
     }
-    r = r == TT_OK ? choose(revisions, history, &revision, err) : r;
+    r = r == TT_OK ? choose_revision(revisions, history, &revision, err) : r;
     if (r != TT_OK) {
         return r;
     }
@@ -319,7 +319,7 @@ static int undo_one(void *ctx, const struct ctl_target *target, struct tt_err *e
     for (int i = 0; r == TT_ECONFLICT && i < TRIES_MAX; i++) {
         struct history *history = TT_NEW(struct history);
         tt_err_init(err);
-        r = go_back(ctx, target, history, err);
+        r = roll_back(ctx, target, history, err);
         history_free(history);
     }
     return r;
@@ -352,7 +352,7 @@ static int run_undo(const struct ctl_args *args, struct tt_err *err)
 }
 
 static const struct ctl_option undo_options[] = {
-    CTL_OPTION(struct revisions, wanted, "to-revision", 0, "REVISION",
+    CTL_OPTION(struct revisions, to_revision, "to-revision", 0, "REVISION",
                "Revision to roll back to (default: the previous revision)"),
     {.name = NULL},
 };

@@ -24,14 +24,14 @@ struct scaling {
 
 /* Replaces a 404 from the scale subresource with a clearer error if the object exists, which means
  * that its type cannot be scaled. Returns other codes unchanged. */
-static int explain(const struct scaling *scaling, const struct ctl_target *target, int code,
+static int explain_not_found(const struct scaling *scaling, const struct ctl_target *target, int code,
                    struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     ctl_workload_path(scaling->workload, target, &path);
     if (code != TT_ENOTFOUND ||
-        ctl_get(scaling->workload->session, tt_buf_view(&path), &answer, NULL) != TT_OK) {
+        ctl_get(scaling->workload->session, tt_buf_view(&path), &response, NULL) != TT_OK) {
         return code;
     }
     tt_err_init(err);
@@ -43,12 +43,12 @@ static int explain(const struct scaling *scaling, const struct ctl_target *targe
 static int check_current(const struct scaling *scaling, struct tt_str path,
                          struct tt_json_writer *w, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
-    int r = ctl_get(scaling->workload->session, path, &answer, err);
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    int r = ctl_get(scaling->workload->session, path, &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *scale = yyjson_doc_get_root(answer.doc);
+    yyjson_val *scale = yyjson_doc_get_root(response.doc);
     int64_t replicas = tt_json_get_i64(scale, "spec.replicas", 0);
     if (replicas < 0 || (uint64_t)replicas != scaling->current) {
         return TT_FAIL(err, TT_ECONFLICT, "%s has %lld replicas, expected %llu",
@@ -85,7 +85,7 @@ static int scale_one(void *ctx, const struct ctl_target *target, struct tt_err *
                                "application/merge-patch+json", tt_buf_view(&body), err);
     }
     if (r != TT_OK) {
-        return explain(scaling, target, r, err);
+        return explain_not_found(scaling, target, r, err);
     }
     ctl_print("%s scaled\n", scaling->workload->label.ptr);
     return TT_OK;
@@ -121,11 +121,11 @@ struct rollout {
     uint64_t deadline_ms;            /* monotonic; shared by all workloads */
     bool watch;                      /* false: check only once */
     bool is_failed;                  /* its condition is ProgressDeadlineExceeded */
-    bool is_gone;                    /* the last check found no object */
+    bool is_absent;                    /* the last check found no object */
     char step[TT_MISSING_SIZE];      /* the progress printed last */
 };
 
-static void tell(struct rollout *rollout, const char *step)
+static void print_progress(struct rollout *rollout, const char *step)
 {
     if (strcmp(step, rollout->step) != 0) {
         (void)snprintf(rollout->step, sizeof rollout->step, "%s", step);
@@ -144,7 +144,7 @@ static bool check_rollout(void *ctx, yyjson_val *object)
 {
     struct rollout *rollout = ctx;
     char step[TT_MISSING_SIZE];
-    rollout->is_gone = object == NULL;
+    rollout->is_absent = object == NULL;
     if (object == NULL) {
         return true;
     }
@@ -152,10 +152,10 @@ static bool check_rollout(void *ctx, yyjson_val *object)
     const struct ctl_resource *type = rollout->target->resource;
     if (tt_object_is_ready(type->group, type->kind, object, step)) {
         rollout->is_failed = false;
-        tell(rollout, "successfully rolled out");
+        print_progress(rollout, "successfully rolled out");
         return true;
     }
-    tell(rollout, step);
+    print_progress(rollout, step);
     return rollout->is_failed || !rollout->watch;
 }
 
@@ -167,7 +167,7 @@ static int follow_one(void *ctx, const struct ctl_target *target, struct tt_err 
                                       .deadline_ms = rollout->deadline_ms,
                                       .check = check_rollout,
                                       .ctx = rollout};
-    int r = ctl_workload_check_rolls(rollout->workload, target, err);
+    int r = ctl_workload_check_rollout(rollout->workload, target, err);
     if (r != TT_OK) {
         return r;
     }
@@ -180,7 +180,7 @@ static int follow_one(void *ctx, const struct ctl_target *target, struct tt_err 
                        r == TT_OK ? "exceeded its progress deadline" : "timed out", rollout->step,
                        label);
     }
-    if (r == TT_OK && rollout->is_gone) {
+    if (r == TT_OK && rollout->is_absent) {
         return TT_FAIL(err, TT_ENOTFOUND, "%s not found", label);
     }
     return r;
@@ -212,7 +212,7 @@ static int restart_one(void *ctx, const struct ctl_target *target, struct tt_err
     char now[TT_TIME_TEXT_SIZE];
     TT_AUTO_BUF struct tt_buf path = {0};
     TT_AUTO_BUF struct tt_buf body = {0};
-    int r = ctl_workload_check_rolls(workload, target, err);
+    int r = ctl_workload_check_rollout(workload, target, err);
     if (r != TT_OK) {
         return r;
     }

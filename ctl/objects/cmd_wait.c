@@ -11,7 +11,7 @@
 #include "lib/json/json.h"
 #include "model/schema/quantity.h"
 
-enum { SLICE_MS = 2000, TIMEOUT_S_DEFAULT = 30, SEEN_SIZE = 128 };
+enum { SLICE_MS = 2000, TIMEOUT_S_DEFAULT = 30, STATE_SIZE = 128 };
 #define NS_PER_MS 1000000
 
 enum goal { GOAL_DELETE, GOAL_CREATE, GOAL_CONDITION, GOAL_JSONPATH };
@@ -29,30 +29,30 @@ struct waiting {
     struct ctl_resources *resources; /* owned; NULL until loaded */
     struct ctl_targets targets;      /* parsed from the arguments */
     uint64_t deadline_ms;            /* monotonic; shared by all objects */
-    bool was_there;                  /* the current object existed at some point */
+    bool has_existed;                  /* the current object existed at some point */
     bool is_absent;                  /* the last check found no object */
-    char seen[SEEN_SIZE];            /* current state, for messages */
+    char state[STATE_SIZE];            /* current state, for messages */
 };
 
-static void see(struct waiting *waiting, struct tt_str text)
+static void set_state(struct waiting *waiting, struct tt_str text)
 {
-    (void)snprintf(waiting->seen, sizeof waiting->seen, "%.*s", TT_STR_ARG(tt_str_head(text, 100)));
+    (void)snprintf(waiting->state, sizeof waiting->state, "%.*s", TT_STR_ARG(tt_str_head(text, 100)));
 }
 
 static bool check_condition(struct waiting *waiting, yyjson_val *object)
 {
     yyjson_arr_iter iter = yyjson_arr_iter_with(tt_json_get(object, "status.conditions"));
     yyjson_val *condition;
-    see(waiting, TT_STR("not reported"));
+    set_state(waiting, TT_STR("not reported"));
     while ((condition = yyjson_arr_iter_next(&iter)) != NULL) {
         if (!tt_str_eq_nocase(tt_json_get_str(condition, "type"), waiting->subject)) {
             continue;
         }
         struct tt_str status = tt_json_get_str(condition, "status");
         int64_t generation = tt_json_get_i64(object, "metadata.generation", 0);
-        int64_t seen = tt_json_get_i64(object, "status.observedGeneration", generation);
-        int64_t observed = tt_json_get_i64(condition, "observedGeneration", seen);
-        see(waiting, status);
+        int64_t object_observed = tt_json_get_i64(object, "status.observedGeneration", generation);
+        int64_t observed = tt_json_get_i64(condition, "observedGeneration", object_observed);
+        set_state(waiting, status);
         return observed >= generation && tt_str_eq_nocase(status, waiting->value);
     }
     return false;
@@ -60,28 +60,28 @@ static bool check_condition(struct waiting *waiting, yyjson_val *object)
 
 static bool check_path(struct waiting *waiting, yyjson_val *object)
 {
-    bool is_there = false;
+    bool exists = false;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 20);
     /* The path was validated when it was parsed. */
-    TT_IGNORE(ctl_jsonpath(object, waiting->subject, &text, &is_there, NULL));
-    see(waiting, is_there ? tt_buf_view(&text) : TT_STR("not set"));
-    return is_there && (!waiting->has_value || tt_str_eq(tt_buf_view(&text), waiting->value));
+    TT_IGNORE(ctl_jsonpath(object, waiting->subject, &text, &exists, NULL));
+    set_state(waiting, exists ? tt_buf_view(&text) : TT_STR("not set"));
+    return exists && (!waiting->has_value || tt_str_eq(tt_buf_view(&text), waiting->value));
 }
 
 static bool check(void *ctx, yyjson_val *object)
 {
     struct waiting *waiting = ctx;
-    waiting->was_there = waiting->was_there || object != NULL;
+    waiting->has_existed = waiting->has_existed || object != NULL;
     waiting->is_absent = object == NULL;
     if (object == NULL) {
-        see(waiting, TT_STR("not found"));
+        set_state(waiting, TT_STR("not found"));
         /* A missing object ends the wait, because it can no longer meet the condition. */
         return waiting->goal != GOAL_CREATE;
     }
     switch (waiting->goal) {
     case GOAL_CREATE:
-        see(waiting, TT_STR("there"));
+        set_state(waiting, TT_STR("there"));
         return true;
     case GOAL_CONDITION:
         return check_condition(waiting, object);
@@ -89,21 +89,21 @@ static bool check(void *ctx, yyjson_val *object)
         return check_path(waiting, object);
     case GOAL_DELETE:
     default:
-        see(waiting, TT_STR("still exists"));
+        set_state(waiting, TT_STR("still exists"));
         return false;
     }
 }
 
 /* ---- one object ---- */
 
-static int give_up(const struct waiting *waiting, const char *label, struct tt_err *err)
+static int fail_timeout(const struct waiting *waiting, const char *label, struct tt_err *err)
 {
     tt_err_init(err);
     return TT_FAIL(err, TT_ETIMEOUT, "%s: timed out waiting for %s (current state: %s); run \"tuttictl describe %s\"", label,
-                   waiting->goal_text, waiting->seen, label);
+                   waiting->goal_text, waiting->state, label);
 }
 
-static int follow_sliced(struct waiting *waiting, const struct ctl_target *target,
+static int follow_with_progress(struct waiting *waiting, const struct ctl_target *target,
                          const char *label, struct tt_err *err)
 {
     struct ctl_follow follow = {
@@ -126,9 +126,9 @@ static int follow_sliced(struct waiting *waiting, const struct ctl_target *targe
             return r;
         }
         if (now_ms >= waiting->deadline_ms) {
-            return give_up(waiting, label, err);
+            return fail_timeout(waiting, label, err);
         }
-        (void)fprintf(stderr, "%s: waiting for %s (current state: %s, %llu s elapsed)\n", label, waiting->goal_text, waiting->seen,
+        (void)fprintf(stderr, "%s: waiting for %s (current state: %s, %llu s elapsed)\n", label, waiting->goal_text, waiting->state,
                       (unsigned long long)((now_ms - began_ms) / 1000));
     }
 }
@@ -138,16 +138,16 @@ static int wait_for(struct waiting *waiting, const struct ctl_target *target, st
     TT_AUTO_BUF struct tt_buf label;
     tt_buf_init(&label, CTL_PATH_SIZE_MAX);
     ctl_resource_label(target->resource, target->name, &label);
-    waiting->was_there = false;
+    waiting->has_existed = false;
     waiting->is_absent = false;
-    waiting->seen[0] = '\0';
-    int r = follow_sliced(waiting, target, label.ptr, err);
+    waiting->state[0] = '\0';
+    int r = follow_with_progress(waiting, target, label.ptr, err);
     if (r != TT_OK) {
         return r;
     }
     if (waiting->is_absent && waiting->goal != GOAL_DELETE) {
         return TT_FAIL(err, TT_ENOTFOUND, "%s %s", label.ptr,
-                       waiting->was_there ? "was deleted" : "not found");
+                       waiting->has_existed ? "was deleted" : "not found");
     }
     ctl_print("%s %s\n", label.ptr,
               waiting->goal == GOAL_DELETE   ? "deleted"
@@ -160,13 +160,13 @@ static int wait_for(struct waiting *waiting, const struct ctl_target *target, st
 static int wait_for_listed(struct waiting *waiting, const struct ctl_target *target,
                            struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_collection_path(waiting->session, &waiting->selection, target, &path);
-    int r = ctl_get(waiting->session, tt_buf_view(&path), &answer, err);
+    int r = ctl_get(waiting->session, tt_buf_view(&path), &response, err);
     yyjson_val *items =
-        r == TT_OK ? yyjson_obj_get(yyjson_doc_get_root(answer.doc), "items") : NULL;
+        r == TT_OK ? yyjson_obj_get(yyjson_doc_get_root(response.doc), "items") : NULL;
     if (r == TT_OK && yyjson_arr_size(items) == 0 && waiting->goal != GOAL_DELETE) {
         return TT_FAIL(err, TT_ENOTFOUND, "no matching resources found");
     }

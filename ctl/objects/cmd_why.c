@@ -11,13 +11,13 @@
 #include "ctl/objects/chain.h"
 #include "lib/json/json.h"
 
-enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, ANSWERS_MAX = 128 };
+enum { BODY_SIZE_MAX = 64 << 10, TEXT_SIZE_MAX = 1 << 20, RESPONSES_MAX = 128 };
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define ACCOUNT "system:serviceaccount:"
 
 struct why {
     bool can;                            /* --can */
-    bool everywhere;                     /* -A: check cluster-wide */
+    bool all_namespaces;                     /* -A: check cluster-wide */
     struct tt_option_values groups;      /* the user's groups */
     const char *subresource;             /* may be NULL */
     const char *user, *verb;
@@ -72,7 +72,7 @@ static void write_review(const struct why *why, struct tt_buf *body)
 }
 
 /* Prints the decision, such as "yes: alice may delete deployments.apps in namespace shop". */
-static void print_question(const struct why *why, bool allowed)
+static void print_decision(const struct why *why, bool allowed)
 {
     ctl_print("%s: %s %s %s ", allowed ? "yes" : "no", why->user, allowed ? "may" : "may not",
               why->verb);
@@ -128,21 +128,21 @@ static void print_remedy(const struct why *why)
 "or bind an existing role that has the permission: kubectl get clusterroles\n");
 }
 
-static int ask(struct why *why, struct ctl_session *session, struct tt_err *err)
+static int review_access(struct why *why, struct ctl_session *session, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     tt_buf_init(&body, BODY_SIZE_MAX);
     write_review(why, &body);
     const struct ctl_request request = {
         .method = "POST", .path = TT_STR(REVIEWS), .body = tt_buf_view(&body)};
-    int r = ctl_ask(session, &request, &answer, err);
+    int r = ctl_send_json(session, &request, &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *status = yyjson_obj_get(yyjson_doc_get_root(answer.doc), "status");
+    yyjson_val *status = yyjson_obj_get(yyjson_doc_get_root(response.doc), "status");
     bool allowed = yyjson_get_bool(yyjson_obj_get(status, "allowed"));
-    print_question(why, allowed);
+    print_decision(why, allowed);
     ctl_print("%.*s\n", TT_STR_ARG(tt_json_get_str(status, "reason")));
     if (!allowed) {
         print_remedy(why);
@@ -152,42 +152,42 @@ static int ask(struct why *why, struct ctl_session *session, struct tt_err *err)
 
 /* ---- explaining an object ---- */
 
-struct reading {
+struct object_reader {
     struct ctl_session *session;            /* borrowed */
     const struct ctl_resources *resources;  /* borrowed */
-    struct ctl_answer answers[ANSWERS_MAX]; /* owned; backing storage of the returned objects */
+    struct ctl_response responses[RESPONSES_MAX]; /* owned; backing storage of the returned objects */
     size_t count;
 };
 
-static int read_path(struct reading *reading, struct tt_str path, yyjson_val **ret_root,
+static int read_path(struct object_reader *state, struct tt_str path, yyjson_val **ret_root,
                      struct tt_err *err)
 {
-    if (reading->count == ANSWERS_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the chain needs more than %d requests", ANSWERS_MAX);
+    if (state->count == RESPONSES_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the chain needs more than %d requests", RESPONSES_MAX);
     }
-    struct ctl_answer *answer = &reading->answers[reading->count++];
-    int r = ctl_get(reading->session, path, answer, err);
-    *ret_root = r == TT_OK ? yyjson_doc_get_root(answer->doc) : NULL;
+    struct ctl_response *response = &state->responses[state->count++];
+    int r = ctl_get(state->session, path, response, err);
+    *ret_root = r == TT_OK ? yyjson_doc_get_root(response->doc) : NULL;
     return r;
 }
 
 static int read_object(void *ctx, const struct ctl_object_id *id, yyjson_val **ret_object,
                        struct tt_err *err)
 {
-    struct reading *reading = ctx;
+    struct object_reader *state = ctx;
     const struct ctl_resource *resource = NULL;
     struct tt_err cause;
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     tt_err_init(&cause);
     int r = id->api_version.len > 0
-                ? ctl_resources_kind(reading->resources, id->api_version, id->kind, &resource, err)
-                : ctl_resources_find(reading->resources, id->kind, &resource, err);
+                ? ctl_resources_kind(state->resources, id->api_version, id->kind, &resource, err)
+                : ctl_resources_find(state->resources, id->kind, &resource, err);
     if (r != TT_OK) {
         return r;
     }
     ctl_resource_path(resource, resource->namespaced ? id->ns : TT_STR(""), id->name, &path);
-    r = read_path(reading, tt_buf_view(&path), ret_object, &cause);
+    r = read_path(state, tt_buf_view(&path), ret_object, &cause);
     if (r != TT_OK && r != TT_ENOTFOUND && err != NULL) {
         *err = cause;
     }
@@ -211,9 +211,9 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
     tt_buf_init(&text, TEXT_SIZE_MAX);
     int r = ctl_resources_load(session, &resources, err);
     r = r == TT_OK ? ctl_targets_parse(resources, args->words, args->word_count, &targets, err) : r;
-    struct reading *reading = TT_NEW(struct reading);
-    *reading = (struct reading){.session = session, .resources = resources};
-    const struct ctl_chain_reader reader = {read_object, read_list, reading,
+    struct object_reader *state = TT_NEW(struct object_reader);
+    *state = (struct object_reader){.session = session, .resources = resources};
+    const struct ctl_chain_reader reader = {read_object, read_list, state,
                                             tt_clock_wall_ms(tt_clock_real())};
     for (size_t i = 0; r == TT_OK && i < targets.count; i++) {
         const struct ctl_resource *resource = targets.items[i].resource;
@@ -226,21 +226,21 @@ static int explain(const struct ctl_args *args, struct tt_err *err)
                                       TT_STR_ARG(resource->kind), TT_STR_ARG(resource->singular));
     }
     ctl_print_buf(&text);
-    for (size_t i = 0; i < reading->count; i++) {
-        ctl_answer_fini(&reading->answers[i]);
+    for (size_t i = 0; i < state->count; i++) {
+        ctl_response_fini(&state->responses[i]);
     }
-    tt_free(reading);
+    tt_free(state);
     return r;
 }
 
 /* ---- the command ---- */
 
-static int ask_right(struct why *why, struct ctl_session *session, struct tt_err *err)
+static int check_permission(struct why *why, struct ctl_session *session, struct tt_err *err)
 {
 
     TT_AUTO(ctl_resources) resources = NULL;
     if (tt_str_starts(why->what, TT_STR("/"))) {
-        return ask(why, session, err);
+        return review_access(why, session, err);
     }
     struct tt_str name = why->what;
     struct tt_str kind;
@@ -253,10 +253,10 @@ static int ask_right(struct why *why, struct ctl_session *session, struct tt_err
     if (r != TT_OK) {
         return r;
     }
-    if (why->resource->namespaced && !why->everywhere) {
+    if (why->resource->namespaced && !why->all_namespaces) {
         why->ns = ctl_session_namespace(session);
     }
-    return ask(why, session, err);
+    return review_access(why, session, err);
 }
 
 static int run_why(const struct ctl_args *args, struct tt_err *err)
@@ -264,7 +264,7 @@ static int run_why(const struct ctl_args *args, struct tt_err *err)
     struct why *why = args->state;
     why->name = TT_STR("");
     why->ns = TT_STR("");
-    if (!why->can && (why->groups.count > 0 || why->subresource != NULL || why->everywhere)) {
+    if (!why->can && (why->groups.count > 0 || why->subresource != NULL || why->all_namespaces)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--group, --subresource and -A require --can");
     }
     if (!why->can) {
@@ -277,7 +277,7 @@ static int run_why(const struct ctl_args *args, struct tt_err *err)
     why->user = args->words[0];
     why->verb = args->words[1];
     why->what = tt_str_c(args->words[2]);
-    return ask_right(why, args->session, err);
+    return check_permission(why, args->session, err);
 }
 
 static const struct ctl_option why_options[] = {
@@ -286,7 +286,7 @@ static const struct ctl_option why_options[] = {
                "With --can, a group of the user (repeatable)"),
     CTL_OPTION(struct why, subresource, "subresource", 0, "NAME",
                "With --can, a subresource such as log, scale or status"),
-    CTL_OPTION(struct why, everywhere, "all-namespaces", 'A', NULL,
+    CTL_OPTION(struct why, all_namespaces, "all-namespaces", 'A', NULL,
                "With --can, check the permission in all namespaces"),
     {.name = NULL},
 };

@@ -9,24 +9,24 @@
 #include "lib/json/json.h"
 #include "model/object/ready.h"
 
-enum { RESOURCES_TOLD_MAX = 100, LINE_SIZE_MAX = 4096, DEPTH_MAX = 16 };
+enum { RESOURCES_SHOWN_MAX = 100, LINE_SIZE_MAX = 4096, DEPTH_MAX = 16 };
 
-struct following {
+struct tracker {
     const struct ctl_progress *progress; /* borrowed */
     const struct ctl_target *target;     /* borrowed */
     struct tt_str label;                 /* "stack.infra.tutti.dev/shop" */
-    yyjson_doc *told;                    /* owned; the state printed last, or NULL */
+    yyjson_doc *printed;                    /* owned; the state printed last, or NULL */
     char missing[TT_MISSING_SIZE];       /* why the object is not ready */
-    bool is_gone;
-    bool is_back;                        /* failed and was rolled back */
+    bool is_deleted;
+    bool is_rolled_back;                        /* failed and was rolled back */
 };
 
 /* Prints one progress line. `depth` is the length of the chain of resources that it waits for. */
-static void print_line(const struct following *following, unsigned depth, struct tt_str what,
+static void print_line(const struct tracker *tracker, unsigned depth, struct tt_str what,
                        struct tt_str step, struct tt_str message)
 {
     TT_AUTO_BUF struct tt_buf line;
-    uint64_t ms = tt_clock_ms(tt_clock_real()) - following->progress->began_ms;
+    uint64_t ms = tt_clock_ms(tt_clock_real()) - tracker->progress->began_ms;
     tt_buf_init(&line, LINE_SIZE_MAX);
     tt_buf_printf(&line, "%6.1f s  %*s%s", (double)ms / 1000, depth > 0 ? 2 * (int)depth - 2 : 0,
                   "", depth > 0 ? "└ " : "");
@@ -64,22 +64,22 @@ static unsigned depth_of(yyjson_val *resources, yyjson_val *entry)
     return depth;
 }
 
-static void tell_resources(const struct following *following, yyjson_val *resources)
+static void print_resources(const struct tracker *tracker, yyjson_val *resources)
 {
     static const char *const parts[] = {"step", "message"};
     yyjson_val *entry,
-        *told = tt_json_get(yyjson_doc_get_root(following->told), "status.resources");
+        *printed = tt_json_get(yyjson_doc_get_root(tracker->printed), "status.resources");
     size_t i, n;
     yyjson_arr_foreach(resources, i, n, entry)
     {
-        yyjson_val *before = find(told, tt_json_get_str(entry, "name"));
+        yyjson_val *before = find(printed, tt_json_get_str(entry, "name"));
         bool is_same = before != NULL;
         for (size_t p = 0; p < sizeof parts / sizeof parts[0]; p++) {
             is_same = is_same && tt_str_eq(tt_json_get_str(before, parts[p]),
                                            tt_json_get_str(entry, parts[p]));
         }
         if (!is_same) {
-            print_line(following, depth_of(resources, entry), tt_json_get_str(entry, "name"),
+            print_line(tracker, depth_of(resources, entry), tt_json_get_str(entry, "name"),
                        tt_json_get_str(entry, "step"), tt_json_get_str(entry, "message"));
         }
     }
@@ -87,31 +87,31 @@ static void tell_resources(const struct following *following, yyjson_val *resour
 
 /* Prints what changed since the last call. Ignores a status that predates the applied
  * generation. */
-static void tell(struct following *following, yyjson_val *object)
+static void print_changes(struct tracker *tracker, yyjson_val *object)
 {
     yyjson_val *resources = tt_json_get(object, "status.resources");
-    yyjson_val *before = yyjson_doc_get_root(following->told);
+    yyjson_val *before = yyjson_doc_get_root(tracker->printed);
     struct tt_str progress = tt_json_get_str(object, "status.progress");
-    bool is_seen = tt_json_get_i64(object, "status.observedGeneration", 0) >=
+    bool is_observed = tt_json_get_i64(object, "status.observedGeneration", 0) >=
                    tt_json_get_i64(object, "metadata.generation", 0);
-    if (!is_seen) {
+    if (!is_observed) {
         return;
     }
-    if (yyjson_arr_size(resources) > RESOURCES_TOLD_MAX) {
+    if (yyjson_arr_size(resources) > RESOURCES_SHOWN_MAX) {
         if (!tt_str_eq(progress, tt_json_get_str(before, "status.progress"))) {
-            print_line(following, 0, following->label, progress, TT_STR("resources are ready"));
+            print_line(tracker, 0, tracker->label, progress, TT_STR("resources are ready"));
         }
     } else {
-        tell_resources(following, resources);
+        print_resources(tracker, resources);
     }
-    yyjson_doc_free(following->told);
+    yyjson_doc_free(tracker->printed);
     yyjson_mut_doc *copy = yyjson_mut_doc_new(NULL);
     yyjson_mut_doc_set_root(copy, yyjson_val_mut_copy(copy, object));
-    following->told = yyjson_mut_doc_imut_copy(copy, NULL);
+    tracker->printed = yyjson_mut_doc_imut_copy(copy, NULL);
     yyjson_mut_doc_free(copy);
 }
 
-static bool has_gone_back(yyjson_val *object)
+static bool was_rolled_back(yyjson_val *object)
 {
     return tt_json_get_i64(object, "status.failedGeneration", 0) ==
            tt_json_get_i64(object, "metadata.generation", -1);
@@ -119,42 +119,42 @@ static bool has_gone_back(yyjson_val *object)
 
 static bool check(void *ctx, yyjson_val *object)
 {
-    struct following *following = ctx;
-    const struct ctl_resource *resource = following->target->resource;
-    following->is_gone = object == NULL;
+    struct tracker *tracker = ctx;
+    const struct ctl_resource *resource = tracker->target->resource;
+    tracker->is_deleted = object == NULL;
     if (object == NULL) {
         return true;
     }
-    tell(following, object);
-    following->is_back = has_gone_back(object);
-    return tt_object_is_ready(resource->group, resource->kind, object, following->missing) ||
-           following->is_back;
+    print_changes(tracker, object);
+    tracker->is_rolled_back = was_rolled_back(object);
+    return tt_object_is_ready(resource->group, resource->kind, object, tracker->missing) ||
+           tracker->is_rolled_back;
 }
 
 int ctl_progress_follow(const struct ctl_progress *progress, const struct ctl_target *target,
                         struct tt_str ns, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf label;
-    struct following following = {.progress = progress, .target = target};
+    struct tracker tracker = {.progress = progress, .target = target};
     const struct ctl_follow follow = {
-        .ns = ns, .deadline_ms = progress->deadline_ms, .check = check, .ctx = &following};
+        .ns = ns, .deadline_ms = progress->deadline_ms, .check = check, .ctx = &tracker};
     tt_buf_init(&label, LINE_SIZE_MAX);
     ctl_resource_label(target->resource, target->name, &label);
-    following.label = tt_buf_view(&label);
+    tracker.label = tt_buf_view(&label);
     int r = ctl_follow(progress->session, target, &follow, err);
-    if (r == TT_OK && following.is_gone) {
+    if (r == TT_OK && tracker.is_deleted) {
         r = TT_FAIL(err, TT_ENOTFOUND, "%s was deleted", label.ptr);
-    } else if (r == TT_OK && following.is_back) {
-        struct tt_str why = tt_json_get_str(yyjson_doc_get_root(following.told), "status.failure");
+    } else if (r == TT_OK && tracker.is_rolled_back) {
+        struct tt_str failure = tt_json_get_str(yyjson_doc_get_root(tracker.printed), "status.failure");
         r = TT_FAIL(err, TT_EINVALID, "%s failed and was rolled back: %.*s", label.ptr,
-                    TT_STR_ARG(why));
+                    TT_STR_ARG(failure));
     } else if (r == TT_OK) {
-        print_line(&following, 0, following.label, TT_STR("ready"), TT_STR(""));
+        print_line(&tracker, 0, tracker.label, TT_STR("ready"), TT_STR(""));
     } else if (r == TT_ETIMEOUT) {
         tt_err_init(err);
         r = TT_FAIL(err, TT_ETIMEOUT, "%s: timed out, %s; run \"tuttictl why %s\"", label.ptr,
-                    following.missing, label.ptr);
+                    tracker.missing, label.ptr);
     }
-    yyjson_doc_free(following.told);
+    yyjson_doc_free(tracker.printed);
     return r;
 }

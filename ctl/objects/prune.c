@@ -16,13 +16,13 @@
 enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 64 << 20,
-    DOOMED_MAX = 20000,
+    VICTIMS_MAX = 20000,
     KEY_SIZE_MAX = 1024,
     BODY_SIZE_MAX = 512,
 };
 #define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 
-struct doomed {
+struct victim {
     const struct ctl_resource *resource; /* borrowed */
     const char *ns;                      /* in the arena, as are name and uid */
     const char *name;
@@ -34,7 +34,7 @@ struct ctl_prune {
     const struct tt_label_selector *selector; /* parsed from `labels`; never empty */
     struct tt_map *kept;                      /* keys are "group/plural/ns/name" */
     struct tt_map *namespaces;                /* namespaces of the manifests */
-    struct doomed *doomed;                    /* owned; complete before the first delete */
+    struct victim *victims;                    /* owned; complete before the first delete */
     size_t count;                             /* at most VICTIMS_MAX */
 };
 
@@ -63,7 +63,7 @@ void ctl_prune_free(struct ctl_prune *prune)
         tt_map_free(prune->kept);
         tt_map_free(prune->namespaces);
         tt_arena_free(prune->arena);
-        tt_free(prune->doomed);
+        tt_free(prune->victims);
         tt_free(prune);
     }
 }
@@ -105,7 +105,7 @@ int ctl_prune_keep(struct ctl_prune *prune, const struct ctl_resource *resource,
 
 /* ---- collecting ---- */
 
-static int consider(struct ctl_prune *prune, const struct ctl_resource *resource, yyjson_val *item,
+static int collect(struct ctl_prune *prune, const struct ctl_resource *resource, yyjson_val *item,
                     struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
@@ -118,15 +118,15 @@ static int consider(struct ctl_prune *prune, const struct ctl_resource *resource
         yyjson_obj_get(tt_json_get(item, "metadata.annotations"), LAST_APPLIED) == NULL) {
         return TT_OK;
     }
-    struct doomed doomed = {resource, tt_arena_strndup(prune->arena, ns.ptr, ns.len),
+    struct victim victim = {resource, tt_arena_strndup(prune->arena, ns.ptr, ns.len),
                             tt_arena_strndup(prune->arena, name.ptr, name.len),
                             tt_arena_strndup(prune->arena, uid.ptr, uid.len)};
-    if (prune->count == DOOMED_MAX || doomed.ns == NULL || doomed.name == NULL ||
-        doomed.uid == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "more than %d objects would be pruned", DOOMED_MAX);
+    if (prune->count == VICTIMS_MAX || victim.ns == NULL || victim.name == NULL ||
+        victim.uid == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "more than %d objects would be pruned", VICTIMS_MAX);
     }
-    prune->doomed = tt_xrealloc(prune->doomed, (prune->count + 1) * sizeof prune->doomed[0]);
-    prune->doomed[prune->count++] = doomed;
+    prune->victims = tt_xrealloc(prune->victims, (prune->count + 1) * sizeof prune->victims[0]);
+    prune->victims[prune->count++] = victim;
     return TT_OK;
 }
 
@@ -135,14 +135,14 @@ struct listed {
     const struct ctl_resource *resource; /* borrowed */
 };
 
-static int consider_page(void *ctx, yyjson_val *root, struct tt_err *err)
+static int collect_page(void *ctx, yyjson_val *root, struct tt_err *err)
 {
     const struct listed *listed = ctx;
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "items"));
     yyjson_val *item;
     int r = TT_OK;
     while (r == TT_OK && (item = yyjson_arr_iter_next(&iter)) != NULL) {
-        r = consider(listed->prune, listed->resource, item, err);
+        r = collect(listed->prune, listed->resource, item, err);
     }
     return r;
 }
@@ -158,7 +158,7 @@ static int list_one(struct ctl_prune *prune, const struct ctl_prune_run *run,
     tt_uri_encode(&path, tt_str_c(prune->labels));
     tt_buf_char(&path, '&');
     const struct ctl_listing listing = {
-        .path = tt_buf_view(&path), .page = consider_page, .ctx = &listed};
+        .path = tt_buf_view(&path), .page = collect_page, .ctx = &listed};
     return ctl_list_pages(run->session, &listing, err);
 }
 
@@ -180,23 +180,23 @@ static int list_all(struct ctl_prune *prune, const struct ctl_prune_run *run, st
 
 /* ---- deleting ---- */
 
-static int remove_one(const struct ctl_prune_run *run, const struct doomed *doomed,
+static int delete_one(const struct ctl_prune_run *run, const struct victim *victim,
                       struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     tt_buf_init(&body, BODY_SIZE_MAX);
-    ctl_resource_path(doomed->resource, tt_str_c(doomed->ns), tt_str_c(doomed->name), &path);
+    ctl_resource_path(victim->resource, tt_str_c(victim->ns), tt_str_c(victim->name), &path);
     tt_json_begin(&w, &body);
     tt_json_object(&w, NULL);
     tt_json_c(&w, "propagationPolicy", "Background");
     tt_json_object(&w, "preconditions");
-    tt_json_c(&w, "uid", doomed->uid);
+    tt_json_c(&w, "uid", victim->uid);
     tt_json_object_end(&w);
-    if (run->server_only) {
+    if (run->is_server_dry_run) {
         tt_json_array(&w, "dryRun");
         tt_json_c(&w, NULL, "All");
         tt_json_array_end(&w);
@@ -204,15 +204,15 @@ static int remove_one(const struct ctl_prune_run *run, const struct doomed *doom
     tt_json_object_end(&w);
     const struct ctl_request request = {
         .method = "DELETE", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    struct tt_err own;
-    tt_err_init(&own);
-    int r = ctl_ask(run->session, &request, &answer, &own);
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = ctl_send_json(run->session, &request, &response, &cause);
     if (r == TT_ENOTFOUND) {
         return TT_OK;
     }
     if (r != TT_OK) {
-        *err = own;
-        return TT_WRAP(err, r, "prune %s", doomed->name);
+        *err = cause;
+        return TT_WRAP(err, r, "prune %s", victim->name);
     }
     return TT_OK;
 }
@@ -221,13 +221,13 @@ int ctl_prune_run(struct ctl_prune *prune, const struct ctl_prune_run *run, stru
 {
     int r = list_all(prune, run, err);
     for (size_t i = 0; r == TT_OK && i < prune->count; i++) {
-        const struct doomed *doomed = &prune->doomed[i];
+        const struct victim *victim = &prune->victims[i];
         TT_AUTO_BUF struct tt_buf label;
         tt_buf_init(&label, KEY_SIZE_MAX);
-        ctl_resource_label(doomed->resource, tt_str_c(doomed->name), &label);
-        r = run->look ? TT_OK : remove_one(run, doomed, err);
+        ctl_resource_label(victim->resource, tt_str_c(victim->name), &label);
+        r = run->is_client_dry_run ? TT_OK : delete_one(run, victim, err);
         if (r == TT_OK) {
-            run->gone(run->ctx, tt_buf_view(&label));
+            run->pruned(run->ctx, tt_buf_view(&label));
         }
     }
     return r;

@@ -33,7 +33,7 @@ static int create(struct ctl_session *session, const char *account, const char *
 {
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     uint8_t random[SECRET_SIZE];
     char secret[SECRET_SIZE * 2];
     tt_random_bytes(random, sizeof random);
@@ -45,11 +45,11 @@ static int create(struct ctl_session *session, const char *account, const char *
     write_secret(&body, account, name, secret);
     const struct ctl_request request = {
         .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    int r = ctl_ask(session, &request, &answer, err);
+    int r = ctl_send_json(session, &request, &response, err);
     if (r == TT_OK) {
-        struct tt_str made = tt_json_get_str(yyjson_doc_get_root(answer.doc), "metadata.name");
+        struct tt_str secret_name = tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.name");
         ctl_print("export AWS_ACCESS_KEY_ID=%.*s.%.*s\nexport AWS_SECRET_ACCESS_KEY=%s\n",
-                  TT_STR_ARG(ns), TT_STR_ARG(made), secret);
+                  TT_STR_ARG(ns), TT_STR_ARG(secret_name), secret);
     }
     return r;
 }

@@ -20,10 +20,10 @@
 enum { BODY_SIZE_MAX = 128 << 10, KEY_MODE = 0600, CERT_MODE = 0644, TTL_S_DEFAULT = 3600 };
 
 static int post(struct ctl_session *session, const char *path, struct tt_str body,
-                struct ctl_answer *ret, struct tt_err *err)
+                struct ctl_response *ret, struct tt_err *err)
 {
     const struct ctl_request request = {.method = "POST", .path = tt_str_c(path), .body = body};
-    return ctl_ask(session, &request, ret, err);
+    return ctl_send_json(session, &request, ret, err);
 }
 
 /* ---- token ---- */
@@ -45,7 +45,7 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
     }
     int r = ctl_format_parse(options->output, &format, err);
     TT_AUTO_BUF struct tt_buf body;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     struct tt_json_writer w;
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_json_begin(&w, &body);
@@ -60,12 +60,12 @@ static int run_token(const struct ctl_args *args, struct tt_err *err)
     }
     tt_json_object_end(&w);
     if (r == TT_OK) {
-        r = post(args->session, "/tutti/v1/tokens", tt_buf_view(&body), &answer, err);
+        r = post(args->session, "/tutti/v1/tokens", tt_buf_view(&body), &response, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *root = yyjson_doc_get_root(answer.doc);
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
     if (format != CTL_FORMAT_TABLE) {
         ctl_print_value(format, root);
         return TT_OK;
@@ -84,8 +84,8 @@ struct renewal {
     struct tt_buf csr_pem, key_pem; /* the new pair; key_pem is wiped after use */
 };
 
-static int ask_certificate(struct renewal *renewal, const struct tt_pki_info *info,
-                           struct ctl_answer *ret, struct tt_err *err)
+static int request_certificate(struct renewal *renewal, const struct tt_pki_info *info,
+                           struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
@@ -105,20 +105,20 @@ static int ask_certificate(struct renewal *renewal, const struct tt_pki_info *in
 static int replace_files(const struct renewal *renewal, struct tt_str certificate,
                          struct tt_err *err)
 {
-    TT_AUTO_FREE char *fresh = tt_xasprintf("%s.new", renewal->cert);
-    int r = tt_file_write_atomic(fresh, certificate, CERT_MODE, err);
+    TT_AUTO_FREE char *new_path = tt_xasprintf("%s.new", renewal->cert);
+    int r = tt_file_write_atomic(new_path, certificate, CERT_MODE, err);
     if (r == TT_OK) {
         r = tt_file_write_atomic(renewal->key, tt_buf_view(&renewal->key_pem), KEY_MODE, err);
     }
-    if (r == TT_OK && rename(fresh, renewal->cert) != 0) {
-        r = TT_FAIL_ERRNO(err, errno, "rename %s", fresh);
+    if (r == TT_OK && rename(new_path, renewal->cert) != 0) {
+        r = TT_FAIL_ERRNO(err, errno, "rename %s", new_path);
     }
     return r;
 }
 
 static int renew(struct renewal *renewal, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf old;
     struct tt_pki_info info;
     tt_buf_init(&old, TT_PKI_PEM_SIZE_MAX);
@@ -130,12 +130,12 @@ static int renew(struct renewal *renewal, struct tt_err *err)
         r = tt_pki_csr_new(&renewal->csr_pem, &renewal->key_pem, err);
     }
     if (r == TT_OK) {
-        r = ask_certificate(renewal, &info, &answer, err);
+        r = request_certificate(renewal, &info, &response, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    struct tt_str certificate = tt_json_get_str(yyjson_doc_get_root(answer.doc), "certificate");
+    struct tt_str certificate = tt_json_get_str(yyjson_doc_get_root(response.doc), "certificate");
     r = tt_pki_cert_info(certificate, &info, err);
     if (r == TT_OK) {
         r = replace_files(renewal, certificate, err);
@@ -201,14 +201,14 @@ static int find_target(const char *word, struct target *target, struct tt_err *e
 
 /* Prints how to readmit the identity. `pki issue` needs --as-of only if it cannot reach the
  * cluster. */
-static void print_next(struct ctl_session *session)
+static void print_readmit_hint(struct ctl_session *session)
 {
 
-    struct ctl_moment moment;
+    struct ctl_issue_revision as_of;
     ctl_print("next: to restore access, run \"tuttictl pki token\" (servers, agents) or \"pki issue\" (users)");
-    if (ctl_moment_get(session, &moment, NULL) == TT_OK) {
+    if (ctl_issue_revision_get(session, &as_of, NULL) == TT_OK) {
         ctl_print("; on a host that cannot reach the cluster, use pki issue --as-of %s/%llu",
-                  moment.store_id, (unsigned long long)moment.revision);
+                  as_of.store_id, (unsigned long long)as_of.revision);
     }
     ctl_print("\n");
 }
@@ -218,7 +218,7 @@ static void print_revoked(struct ctl_session *session, const struct target *targ
     if (strcmp(target->field, "identity") == 0) {
         ctl_print("revoked all certificates issued to %s so far; their connections are being closed\n",
                   target->value);
-        print_next(session);
+        print_readmit_hint(session);
         return;
     }
     ctl_print("revoked certificate %s; its connections are being closed\n",
@@ -232,7 +232,7 @@ static void print_revoked(struct ctl_session *session, const struct target *targ
 static int run_revoke(const struct ctl_args *args, struct tt_err *err)
 {
     struct target target;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf body = {0};
     struct tt_json_writer w;
     int r = find_target(args->words[0], &target, err);
@@ -244,7 +244,7 @@ static int run_revoke(const struct ctl_args *args, struct tt_err *err)
     tt_json_object(&w, NULL);
     tt_json_c(&w, target.field, target.value);
     tt_json_object_end(&w);
-    r = post(args->session, "/tutti/v1/certificates/revoked", tt_buf_view(&body), &answer, err);
+    r = post(args->session, "/tutti/v1/certificates/revoked", tt_buf_view(&body), &response, err);
     if (r == TT_OK) {
         print_revoked(args->session, &target);
     }

@@ -121,11 +121,11 @@ static int write_cluster_key(const struct joining *joining, const char *name, st
     return r;
 }
 
-static int keep(const struct joining *joining, struct tt_str answer, struct tt_err *err)
+static int save_credentials(const struct joining *joining, struct tt_str response, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 4 << 20);
     yyjson_doc *doc = NULL;
-    int r = tt_json_read(arena, answer, &doc, err);
+    int r = tt_json_read(arena, response, &doc, err);
     yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     struct tt_str certificate = tt_json_get_str(root, "certificate");
     struct tt_str ca = tt_json_get_str(root, "ca");
@@ -133,7 +133,7 @@ static int keep(const struct joining *joining, struct tt_str answer, struct tt_e
         r = TT_FAIL(err, TT_EPROTO, "the response contains no certificate");
     }
     if (r == TT_OK) {
-        r = tt_dir_make(joining->out, 0700, err);
+        r = tt_dir_create(joining->out, 0700, err);
     }
     if (r == TT_OK) {
         r = write_cluster_key(joining, "ca", tt_json_get_str(root, "caKey"), err);
@@ -181,7 +181,7 @@ static int join(struct joining *joining, struct tt_err *err)
         r = tt_api_status_error(result.status, tt_buf_view(&result.body), err);
     }
     if (r == TT_OK) {
-        r = keep(joining, tt_buf_view(&result.body), err);
+        r = save_credentials(joining, tt_buf_view(&result.body), err);
     }
     tt_pki_buf_wipe(&result.body); /* may contain keys */
     if (r == TT_OK) {

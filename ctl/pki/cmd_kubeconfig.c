@@ -21,7 +21,7 @@ struct kubeconfig {
     const char *ca, *cert, *key;     /* paths; PEM contents if `source` is set */
     const char *site;                /* NULL: the cluster itself */
     const char *from, *context;    /* source kubeconfig and context; may be NULL */
-    struct tt_kubeconfig *present; /* owned; the loaded kubeconfig with --site, or NULL */
+    struct tt_kubeconfig *source; /* owned; the loaded kubeconfig with --site, or NULL */
     const char *namespace;         /* namespace of the context */
     const char *out;               /* NULL: standard output */
     bool embed;                    /* embed file contents instead of paths */
@@ -39,10 +39,10 @@ static void write_data(struct tt_buf *buf, const char *field, struct tt_str pem)
 }
 
 /* Writes a credential as `field: path`, or as `field-data: base64` if it is embedded. */
-static int write_material(struct tt_buf *buf, const struct kubeconfig *config, const char *field,
+static int write_credential(struct tt_buf *buf, const struct kubeconfig *config, const char *field,
                           const char *path, struct tt_err *err)
 {
-    if (config->present != NULL) {
+    if (config->source != NULL) {
         write_data(buf, field, tt_str_c(path));
         return TT_OK;
     }
@@ -69,7 +69,7 @@ static int write_cluster(struct tt_buf *buf, const struct kubeconfig *config, st
 {
     const struct tt_option_values *servers = &config->servers;
     tt_buf_printf(buf, "    server: %s\n", servers->items[0]);
-    int r = write_material(buf, config, "certificate-authority", config->ca, err);
+    int r = write_credential(buf, config, "certificate-authority", config->ca, err);
     if (servers->count > 1) {
         tt_buf_c(buf, "    extensions:\n    - name: tutti\n      extension:\n        servers:\n");
         for (size_t i = 0; i < servers->count; i++) {
@@ -83,10 +83,10 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
 {
     struct tt_buf pem = {.ptr = NULL};
     struct tt_pki_info info;
-    int r = config->present != NULL ? TT_OK
+    int r = config->source != NULL ? TT_OK
                                     : tt_file_read(config->cert, TT_PKI_PEM_SIZE_MAX, &pem, err);
     if (r == TT_OK) {
-        struct tt_str cert = config->present != NULL ? tt_str_c(config->cert) : tt_buf_view(&pem);
+        struct tt_str cert = config->source != NULL ? tt_str_c(config->cert) : tt_buf_view(&pem);
         r = tt_pki_cert_info(cert, &info, err);
     }
     tt_buf_fini(&pem);
@@ -100,10 +100,10 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
     r = write_cluster(buf, config, err);
     tt_buf_printf(buf, "users:\n- name: \"%s\"\n  user:\n", user);
     if (r == TT_OK) {
-        r = write_material(buf, config, "client-certificate", config->cert, err);
+        r = write_credential(buf, config, "client-certificate", config->cert, err);
     }
     if (r == TT_OK) {
-        r = write_material(buf, config, "client-key", config->key, err);
+        r = write_credential(buf, config, "client-key", config->key, err);
     }
     tt_buf_printf(buf,
                   "contexts:\n- name: \"%s\"\n  context:\n    cluster: \"%s\"\n    user: \"%s\"\n"
@@ -141,12 +141,12 @@ static int normalise_servers(struct kubeconfig *config, struct tt_arena *arena, 
     return TT_OK;
 }
 
-static int name_servers(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
+static int add_proxy_urls(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
 {
-    const struct tt_kubeconfig *present = config->present;
+    const struct tt_kubeconfig *source = config->source;
     _Static_assert((int)TT_ENDPOINTS_MAX <= (int)TT_OPTION_VALUES_MAX, "every endpoint must fit");
-    for (uint32_t i = 0; i < present->endpoint_count; i++) {
-        const struct tt_endpoint *server = &present->endpoint[i];
+    for (uint32_t i = 0; i < source->endpoint_count; i++) {
+        const struct tt_endpoint *server = &source->endpoint[i];
         bool is_v6 = strchr(server->host, ':') != NULL;
         char *url = tt_arena_printf(
             arena, "https://%s%s%s:%u/apis/site.tutti.dev/v1/sites/%s/proxy", is_v6 ? "[" : "",
@@ -161,7 +161,7 @@ static int name_servers(struct kubeconfig *config, struct tt_arena *arena, struc
 
 /* Takes the servers and credentials from the current kubeconfig, and points the servers at the
  * site's proxy. */
-static int lead_to_site(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
+static int route_to_site(struct kubeconfig *config, struct tt_arena *arena, struct tt_err *err)
 {
     if (config->servers.count > 0 || config->ca != NULL || config->cert != NULL ||
         config->key != NULL || config->embed) {
@@ -171,20 +171,20 @@ static int lead_to_site(struct kubeconfig *config, struct tt_arena *arena, struc
     if (strspn(config->site, "abcdefghijklmnopqrstuvwxyz0123456789-") != strlen(config->site)) {
         return TT_FAIL(err, TT_EBADREQUEST, "--site: invalid site name");
     }
-    int r = tt_kubeconfig_load(config->from, config->context, &config->present, err);
-    const struct tt_kubeconfig *present = config->present;
+    int r = tt_kubeconfig_load(config->from, config->context, &config->source, err);
+    const struct tt_kubeconfig *source = config->source;
     if (r != TT_OK) {
         return r;
     }
-    if (present->path != NULL || present->ca_pem == NULL || present->cert_pem == NULL ||
-        present->key_pem == NULL) {
+    if (source->path != NULL || source->ca_pem == NULL || source->cert_pem == NULL ||
+        source->key_pem == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "the current kubeconfig must point to the site's hub and contain a certificate and a key");
     }
-    config->ca = present->ca_pem;
-    config->cert = present->cert_pem;
-    config->key = present->key_pem;
-    return name_servers(config, arena, err);
+    config->ca = source->ca_pem;
+    config->cert = source->cert_pem;
+    config->key = source->key_pem;
+    return add_proxy_urls(config, arena, err);
 }
 
 static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
@@ -193,7 +193,7 @@ static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
     int r = TT_OK;
     if (config->site != NULL) {
-        r = lead_to_site(config, arena, err);
+        r = route_to_site(config, arena, err);
     } else if (config->from != NULL || config->context != NULL) {
         r = TT_FAIL(err, TT_EBADREQUEST, "--kubeconfig and --context require --site");
     } else if (config->servers.count == 0 || config->ca == NULL || config->cert == NULL ||
@@ -213,21 +213,21 @@ static int run_kubeconfig(const struct ctl_args *args, struct tt_err *err)
         ctl_print_buf(&text);
     }
     tt_pki_buf_wipe(&text);
-    tt_kubeconfig_free(config->present);
+    tt_kubeconfig_free(config->source);
     return r;
 }
 
 /* ---- version ---- */
 
-static int ask_version(const struct ctl_common *common, struct ctl_answer *answer,
+static int get_server_version(const struct ctl_common *common, struct ctl_response *response,
                        struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
     int r = ctl_session_open(common, &session, err);
-    return r != TT_OK ? r : ctl_get(session, TT_STR("/version"), answer, err);
+    return r != TT_OK ? r : ctl_get(session, TT_STR("/version"), response, err);
 }
 
-static void write_version_json(struct tt_buf *buf, const struct ctl_answer *answer)
+static void write_version_json(struct tt_buf *buf, const struct ctl_response *response)
 {
     struct tt_json_writer w;
     tt_json_begin(&w, buf);
@@ -235,8 +235,8 @@ static void write_version_json(struct tt_buf *buf, const struct ctl_answer *answ
     tt_json_object(&w, "client");
     tt_json_c(&w, "gitVersion", TT_VERSION_TEXT);
     tt_json_object_end(&w);
-    if (answer->doc != NULL) {
-        tt_json_raw(&w, "server", tt_buf_view(&answer->body));
+    if (response->doc != NULL) {
+        tt_json_raw(&w, "server", tt_buf_view(&response->body));
     }
     tt_json_object_end(&w);
 }
@@ -254,25 +254,25 @@ static int run_version(const struct ctl_args *args, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
-    int asked = options->client_only ? TT_OK : ask_version(&args->common, &answer, err);
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    int result = options->client_only ? TT_OK : get_server_version(&args->common, &response, err);
     if (format == CTL_FORMAT_TABLE) {
         ctl_print("client: %s\n", TT_VERSION_TEXT);
-        yyjson_val *root = answer.doc != NULL ? yyjson_doc_get_root(answer.doc) : NULL;
+        yyjson_val *root = response.doc != NULL ? yyjson_doc_get_root(response.doc) : NULL;
         const char *server = yyjson_get_str(yyjson_obj_get(root, "gitVersion"));
         if (server != NULL) {
             ctl_print("server: %s\n", server);
         }
-        return asked;
+        return result;
     }
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 64 << 10);
-    write_version_json(&text, &answer);
+    write_version_json(&text, &response);
     yyjson_doc *doc = yyjson_read(text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW);
     TT_ASSERT(doc != NULL);
     ctl_print_value(format, yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
-    return asked;
+    return result;
 }
 
 static const struct ctl_option kubeconfig_options[] = {

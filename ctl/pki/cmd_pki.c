@@ -49,7 +49,7 @@ static uint64_t now_ms(void)
     return tt_clock_wall_ms(tt_clock_real());
 }
 
-static int make_authority(const struct paths *paths, const char *cluster, uint64_t days,
+static int create_ca(const struct paths *paths, const char *cluster, uint64_t days,
                           struct tt_err *err)
 {
     if (tt_path_exists(paths->ca_cert) || tt_path_exists(paths->ca_key)) {
@@ -77,10 +77,10 @@ static int run_init(const struct ctl_args *args, struct tt_err *err)
     }
     int r = fill_paths(options->dir, &paths, err);
     if (r == TT_OK) {
-        r = tt_dir_make(options->dir, 0700, err);
+        r = tt_dir_create(options->dir, 0700, err);
     }
     if (r == TT_OK) {
-        r = make_authority(&paths, options->cluster, options->days, err);
+        r = create_ca(&paths, options->cluster, options->days, err);
     }
     if (r == TT_OK && !tt_path_exists(paths.seal_key)) {
         r = tt_seal_root_create(paths.seal_key, err);
@@ -123,16 +123,16 @@ struct issue {
 
 /* Determines the revision to record in the certificate. An unreachable cluster causes only a
  * warning, because the revision matters only for an identity that was revoked. */
-static int find_moment(const struct issue *issue, const struct tt_pki_ca *ca,
-                       struct ctl_moment *ret, struct tt_err *err)
+static int find_revision(const struct issue *issue, const struct tt_pki_ca *ca,
+                       struct ctl_issue_revision *ret, struct tt_err *err)
 {
     struct tt_err cause;
     char text[512];
     tt_err_init(&cause);
     if (issue->as_of != NULL) {
-        return ctl_moment_parse(tt_str_c(issue->as_of), ret, err);
+        return ctl_issue_revision_parse(tt_str_c(issue->as_of), ret, err);
     }
-    if (ctl_moment_ask(issue->kubeconfig, ca, ret, &cause) != TT_OK) {
+    if (ctl_issue_revision_query(issue->kubeconfig, ca, ret, &cause) != TT_OK) {
         (void)tt_err_format(&cause, text, sizeof text);
         (void)fprintf(stderr,
                       "Warning: cannot query the cluster (%s). If %s/%s was ever revoked, this certificate is not valid: issue it again when the cluster is reachable, or use --as-of\n",
@@ -161,8 +161,8 @@ static int issue(const struct issue *issue, struct tt_err *err)
         return TT_WRAP(err, r, "cannot load a CA from %s (create one with \"tuttictl pki init\")",
                        issue->dir);
     }
-    struct ctl_moment moment;
-    r = find_moment(issue, ca, &moment, err);
+    struct ctl_issue_revision as_of;
+    r = find_revision(issue, ca, &as_of, err);
     if (r != TT_OK) {
         return r;
     }
@@ -176,14 +176,14 @@ static int issue(const struct issue *issue, struct tt_err *err)
         .hosts = issue->role == TT_IDENTITY_SERVER ? hosts : issue->hosts,
         .groups = issue->groups,
         .validity_s = issue->hours * 3600u,
-        .store_id = moment.store_id,
-        .revision = moment.revision};
-    r = r == TT_OK ? tt_dir_make(out, 0700, err) : r;
+        .store_id = as_of.store_id,
+        .revision = as_of.revision};
+    r = r == TT_OK ? tt_dir_create(out, 0700, err) : r;
     if (r == TT_OK) {
         r = ctl_pki_may_write(out, issue->role, issue->name, err);
     }
     if (r == TT_OK) {
-        r = tt_pki_issue_files(ca, &subject, moment.wall_ms, cert, key, err);
+        r = tt_pki_issue_files(ca, &subject, as_of.wall_ms, cert, key, err);
     }
     if (r == TT_OK) {
         ctl_print("%s\n", cert);
@@ -193,22 +193,22 @@ static int issue(const struct issue *issue, struct tt_err *err)
 
 static int run_issue(const struct ctl_args *args, struct tt_err *err)
 {
-    struct issue *what = args->state;
-    if (!parse_role(args->words[0], &what->role)) {
+    struct issue *options = args->state;
+    if (!parse_role(args->words[0], &options->role)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "the role must be server, agent or user");
     }
-    what->name = args->words[1];
-    if (what->hours == UINT64_MAX) {
-        what->hours = what->role == TT_IDENTITY_USER ? USER_DAYS_DEFAULT * 24 : 24;
+    options->name = args->words[1];
+    if (options->hours == UINT64_MAX) {
+        options->hours = options->role == TT_IDENTITY_USER ? USER_DAYS_DEFAULT * 24 : 24;
     }
-    if (what->hours == 0 || what->hours > HOURS_MAX) {
+    if (options->hours == 0 || options->hours > HOURS_MAX) {
         return TT_FAIL(err, TT_EBADREQUEST, "--hours must be between 1 and %d", HOURS_MAX);
     }
-    if (what->hosts == NULL && what->role != TT_IDENTITY_USER) {
-        what->hosts = "localhost,127.0.0.1";
+    if (options->hosts == NULL && options->role != TT_IDENTITY_USER) {
+        options->hosts = "localhost,127.0.0.1";
     }
-    return issue(what, err);
+    return issue(options, err);
 }
 
 static const struct ctl_option init_options[] = {

@@ -14,19 +14,19 @@
 #include "ctl/common/session.h"
 #include "lib/tls/pki.h"
 
-struct ctl_moment {
+struct ctl_issue_revision {
     char store_id[TT_STORE_ID_SIZE]; /* "" if unknown */
     uint64_t revision;               /* 0 if unknown */
     uint64_t wall_ms;                /* Unix time of the cluster, else of this host */
 };
 /* Reads the revision from the cluster of `kubeconfig`. If that is NULL, uses the default kubeconfig
  * provided that it exists and trusts `ca`; otherwise succeeds with an unknown revision. */
-int ctl_moment_ask(const char *kubeconfig, const struct tt_pki_ca *ca, struct ctl_moment *ret,
+int ctl_issue_revision_query(const char *kubeconfig, const struct tt_pki_ca *ca, struct ctl_issue_revision *ret,
                    struct tt_err *err) TT_MUST_USE;
 /* ctl_issue_revision_get reads the revision through an open session. ctl_issue_revision_parse
  * parses "STORE-ID/REVISION". */
-int ctl_moment_get(struct ctl_session *session, struct ctl_moment *ret,
+int ctl_issue_revision_get(struct ctl_session *session, struct ctl_issue_revision *ret,
                    struct tt_err *err) TT_MUST_USE;
-int ctl_moment_parse(struct tt_str text, struct ctl_moment *ret, struct tt_err *err) TT_MUST_USE;
+int ctl_issue_revision_parse(struct tt_str text, struct ctl_issue_revision *ret, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -9,7 +9,7 @@ static int read_cert(const char *path, struct tt_buf *ret_pem, struct tt_err *er
     return tt_file_read(path, TT_PKI_PEM_SIZE_MAX, ret_pem, err);
 }
 
-static bool is_of(const char *cert_path, enum tt_role role, const char *name)
+static bool belongs_to(const char *cert_path, enum tt_role role, const char *name)
 {
     TT_AUTO_BUF struct tt_buf pem;
     struct tt_pki_info info;
@@ -24,7 +24,7 @@ int ctl_pki_may_write(const char *dir, enum tt_role role, const char *name, stru
     TT_AUTO_FREE char *cert = tt_xasprintf("%s/%s.crt", dir, name);
     TT_AUTO_FREE char *key = tt_xasprintf("%s/%s.key", dir, name);
     bool has_cert = tt_path_exists(cert);
-    if ((!has_cert && !tt_path_exists(key)) || (has_cert && is_of(cert, role, name))) {
+    if ((!has_cert && !tt_path_exists(key)) || (has_cert && belongs_to(cert, role, name))) {
         return TT_OK;
     }
     return TT_FAIL(

@@ -17,7 +17,7 @@ enum { QUERY_SIZE_MAX = 24 << 10, DEBUG_S = 60 /* timeout for the container to s
 struct options {
     struct ctl_session *session; /* borrowed */
     uint64_t timeout_s;          /* --request-timeout; 0: the default */
-    struct ctl_log_wish wish;    /* selects the container */
+    struct ctl_log_request request;    /* selects the container */
     bool has_input;              /* -i */
     bool has_terminal;           /* -t */
     const char *address;         /* --address of port-forward */
@@ -25,10 +25,10 @@ struct options {
 };
 
 /* Resolves the arguments to exactly one container. */
-static int find(struct options *options, struct ctl_session *session,
+static int find_container(struct options *options, struct ctl_session *session,
                 struct ctl_log_sources *sources, struct tt_err *err)
 {
-    int r = ctl_log_sources_find(session, &options->wish, sources, err);
+    int r = ctl_log_sources_find(session, &options->request, sources, err);
     TT_ASSERT(r != TT_OK || sources->count == 1); /* a named pod, or the first pod of a workload */
     return r;
 }
@@ -39,7 +39,7 @@ static int run_remote(struct options *options, struct tt_err *err)
 {
     struct ctl_session *session = options->session;
     struct ctl_log_sources sources = {.items = NULL};
-    int r = find(options, session, &sources, err);
+    int r = find_container(options, session, &sources, err);
     if (r == TT_OK) {
         const struct ctl_remote remote = {.kubeconfig = ctl_session_kubeconfig(session),
                                           .path = tt_str_c(sources.items[0].path),
@@ -74,8 +74,8 @@ static int run_stream(const struct ctl_args *args, struct tt_err *err)
     if (!tt_buf_ok(&query)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the command exceeds the request size limit");
     }
-    options->wish.word = args->words[0];
-    options->wish.query = tt_buf_view(&query);
+    options->request.word = args->words[0];
+    options->request.query = tt_buf_view(&query);
     return run_remote(options, err);
 }
 
@@ -88,14 +88,14 @@ static int run_stream(const struct ctl_args *args, struct tt_err *err)
     "if [ -d \"$1\" ]; then in=$1; else in=$(dirname -- \"$1\"); fi\n"                             \
     "new=$(mktemp -d \"$in/.copy.XXXXXX\") || exit 1\n" unpack " && mv -- \"$new/$2\" \"$1\"\n"    \
     "code=$?; rm -rf -- \"$new\"; exit $code\n"
-static const char receiver_there[] = RECEIVER("tar -xmf - -C \"$new\"");
+static const char remote_receiver[] = RECEIVER("tar -xmf - -C \"$new\"");
 /* An archive from a container is untrusted. Links, which could redirect a later copy, and devices
  * are removed, and so are setuid and setgid bits. */
-static const char receiver_here[] =
+static const char local_receiver[] =
     RECEIVER("tar -xmof - --no-same-permissions -C \"$new\" &&\n"
 "find \"$new\" ! -type d ! -type f -printf 'skipping non-regular file: %P\\n' -delete >&2 &&\n"
 "chmod -R u-s,g-s,o-t \"$new\"");
-static const char *const receivers[] = {receiver_here, receiver_there}; /* indexed by is_upload */
+static const char *const receivers[] = {local_receiver, remote_receiver}; /* indexed by is_upload */
 enum { COPY_WORDS = 8 };
 
 struct copy {
@@ -103,7 +103,7 @@ struct copy {
     char *from;                       /* owned; parent directory of the source */
     char *name;                       /* owned; base name of the source */
     const char *to;                   /* borrowed */
-    bool is_up;                       /* copies into the container */
+    bool is_upload;                       /* copies into the container */
     const char *sender[COPY_WORDS];   /* NULL-terminated; borrowed */
     const char *receiver[COPY_WORDS]; /* NULL-terminated; borrowed */
 };
@@ -122,18 +122,18 @@ static bool is_remote(const char *word)
     return word[0] != '.' && word[0] != '/' && strchr(word, ':') != NULL;
 }
 
-static int read_copy(const char *source, const char *target, struct copy *copy, struct tt_err *err)
+static int parse_copy(const char *source, const char *target, struct copy *copy, struct tt_err *err)
 {
-    copy->is_up = is_remote(target);
-    if (is_remote(source) == copy->is_up) {
+    copy->is_upload = is_remote(target);
+    if (is_remote(source) == copy->is_upload) {
         return TT_FAIL(err, TT_EBADREQUEST, "one argument must be a local path, and the other POD:PATH");
     }
-    struct tt_str path = tt_str_c(copy->is_up ? target : source);
+    struct tt_str path = tt_str_c(copy->is_upload ? target : source);
     struct tt_str pod;
     (void)tt_str_cut(&path, ':', &pod); /* cannot fail: there is a colon */
     copy->pod = tt_str_xdup(pod);
-    copy->to = copy->is_up ? path.ptr : target;
-    struct tt_str from = copy->is_up ? tt_str_c(source) : path;
+    copy->to = copy->is_upload ? path.ptr : target;
+    struct tt_str from = copy->is_upload ? tt_str_c(source) : path;
     while (from.len > 1 && from.ptr[from.len - 1] == '/') {
         from.len--;
     }
@@ -148,33 +148,33 @@ static int read_copy(const char *source, const char *target, struct copy *copy, 
         pod.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "the source must name a file or directory, and the destination must not be empty");
     }
-    const char *const sends[COPY_WORDS] = {"tar", "-C", copy->from, "-cf", "-", "--", copy->name};
-    const char *const takes[COPY_WORDS] = {"sh", "-c",     receivers[copy->is_up],
+    const char *const send_argv[COPY_WORDS] = {"tar", "-C", copy->from, "-cf", "-", "--", copy->name};
+    const char *const receive_argv[COPY_WORDS] = {"sh", "-c",     receivers[copy->is_upload],
                                            "cp", copy->to, copy->name};
-    memcpy(copy->sender, sends, sizeof sends);
-    memcpy(copy->receiver, takes, sizeof takes);
+    memcpy(copy->sender, send_argv, sizeof send_argv);
+    memcpy(copy->receiver, receive_argv, sizeof receive_argv);
     return TT_OK;
 }
 
-static int run_both(struct options *options, const struct copy *copy, struct tt_err *err)
+static int run_transfer(struct options *options, const struct copy *copy, struct tt_err *err)
 {
-    struct ctl_companion here;
-    struct tt_err own;
-    tt_err_init(&own);
-    int r = ctl_companion_start(&here, copy->is_up ? copy->sender : copy->receiver,
-                                copy->is_up ? STDIN_FILENO : STDOUT_FILENO, err);
+    struct ctl_companion local;
+    struct tt_err local_err;
+    tt_err_init(&local_err);
+    int r = ctl_companion_start(&local, copy->is_upload ? copy->sender : copy->receiver,
+                                copy->is_upload ? STDIN_FILENO : STDOUT_FILENO, err);
     if (r != TT_OK) {
         return r;
     }
     r = run_remote(options, err);
-    int ended = ctl_companion_finish(&here, &own);
+    int local_result = ctl_companion_finish(&local, &local_err);
     if (r > 0) {
         return TT_FAIL(err, TT_EIO, "%s in the container exited with code %d",
-                       copy->is_up ? copy->receiver[0] : copy->sender[0], r);
+                       copy->is_upload ? copy->receiver[0] : copy->sender[0], r);
     }
-    if (r == TT_OK && ended != TT_OK) {
-        *err = own;
-        r = ended;
+    if (r == TT_OK && local_result != TT_OK) {
+        *err = local_err;
+        r = local_result;
     }
     return r;
 }
@@ -186,18 +186,18 @@ static int run_copy(const struct ctl_args *args, struct tt_err *err)
     struct copy copy = {.pod = NULL};
     TT_AUTO_BUF struct tt_buf query;
     tt_buf_init(&query, QUERY_SIZE_MAX);
-    int r = read_copy(args->words[0], args->words[1], &copy, err);
+    int r = parse_copy(args->words[0], args->words[1], &copy, err);
     if (r == TT_OK) {
-        const char *const *words = copy.is_up ? copy.receiver : copy.sender;
-        options->has_input = copy.is_up;
+        const char *const *words = copy.is_upload ? copy.receiver : copy.sender;
+        options->has_input = copy.is_upload;
         write_streams(options, &query);
         for (size_t i = 0; words[i] != NULL; i++) {
             tt_buf_c(&query, "&command=");
             tt_uri_encode(&query, tt_str_c(words[i]));
         }
-        options->wish.word = copy.pod;
-        options->wish.query = tt_buf_view(&query);
-        r = tt_buf_ok(&query) ? run_both(options, &copy, err)
+        options->request.word = copy.pod;
+        options->request.query = tt_buf_view(&query);
+        r = tt_buf_ok(&query) ? run_transfer(options, &copy, err)
                               : TT_FAIL(err, TT_ETOOLARGE, "the paths are too long");
     }
     copy_fini(&copy);
@@ -210,12 +210,12 @@ struct debug {
     const char *image;
     const char *target; /* container whose processes are shared, or NULL */
     const char *name;   /* name of the debug container */
-    bool has_begun;     /* running or terminated */
-    bool has_ended;     /* too late to attach */
-    char trouble[256];  /* why it cannot start, or "" */
+    bool has_started;     /* running or terminated */
+    bool has_terminated;     /* too late to attach */
+    char wait_message[256];  /* why it cannot start, or "" */
 };
 
-static bool look_at_start(void *ctx, yyjson_val *pod)
+static bool check_started(void *ctx, yyjson_val *pod)
 {
     struct debug *debug = ctx;
     yyjson_arr_iter iter =
@@ -223,11 +223,11 @@ static bool look_at_start(void *ctx, yyjson_val *pod)
     yyjson_val *status;
     while ((status = yyjson_arr_iter_next(&iter)) != NULL) {
         if (tt_str_eq_c(tt_json_get_str(status, "name"), debug->name)) {
-            struct tt_str why = tt_json_get_str(status, "state.waiting.message");
-            (void)snprintf(debug->trouble, sizeof debug->trouble, "%.*s", TT_STR_ARG(why));
-            debug->has_ended = tt_json_get(status, "state.terminated") != NULL;
-            debug->has_begun = debug->has_ended || tt_json_get(status, "state.running") != NULL;
-            return debug->has_begun || why.len > 0;
+            struct tt_str message = tt_json_get_str(status, "state.waiting.message");
+            (void)snprintf(debug->wait_message, sizeof debug->wait_message, "%.*s", TT_STR_ARG(message));
+            debug->has_terminated = tt_json_get(status, "state.terminated") != NULL;
+            debug->has_started = debug->has_terminated || tt_json_get(status, "state.running") != NULL;
+            return debug->has_started || message.len > 0;
         }
     }
     return false;
@@ -269,10 +269,10 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
 {
     struct ctl_session *session = options->session;
     TT_AUTO_BUF struct tt_buf path;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     const struct ctl_resource pods = {
         .version = TT_STR("v1"), .plural = TT_STR("pods"), .namespaced = true};
-    const struct ctl_target target = {&pods, tt_str_c(options->wish.word)};
+    const struct ctl_target target = {&pods, tt_str_c(options->request.word)};
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_resource_path(&pods, ctl_session_namespace(session), target.name, &path);
     tt_buf_c(&path, "/ephemeralcontainers");
@@ -281,13 +281,13 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
                                         .body = body,
                                         .content_type = "application/strategic-merge-patch+json"};
     struct ctl_follow follow = {
-        .ns = ctl_session_namespace(session), .check = look_at_start, .ctx = debug};
-    int r = ctl_ask(session, &request, &answer, err);
+        .ns = ctl_session_namespace(session), .check = check_started, .ctx = debug};
+    int r = ctl_send_json(session, &request, &response, err);
     r = r != TT_OK ? r : ctl_deadline_parse(NULL, DEBUG_S, &follow.deadline_ms, err);
     r = r != TT_OK ? r : ctl_follow(session, &target, &follow, err);
-    return r != TT_OK || debug->has_begun
+    return r != TT_OK || debug->has_started
                ? r
-               : TT_FAIL(err, TT_EUNAVAILABLE, "the container failed to start: %s", debug->trouble);
+               : TT_FAIL(err, TT_EUNAVAILABLE, "the container failed to start: %s", debug->wait_message);
 }
 
 /* Prints the log of a container that terminated before it could be attached. */
@@ -295,13 +295,13 @@ static int show_log(struct options *options, struct tt_err *err)
 {
     struct ctl_session *session = options->session;
     struct ctl_log_sources sources = {.items = NULL};
-    options->wish.subresource = NULL;
-    options->wish.query = TT_STR("follow=false");
-    int r = find(options, session, &sources, err);
+    options->request.subresource = NULL;
+    options->request.query = TT_STR("follow=false");
+    int r = find_container(options, session, &sources, err);
     if (r == TT_OK) {
         const struct ctl_log_show show = {.kubeconfig = ctl_session_kubeconfig(session),
                                           .sources = &sources,
-                                          .at_once = 1,
+                                          .concurrency = 1,
                                           .timeout_ms = options->timeout_s * 1000};
         r = ctl_log_show(&show, err);
     }
@@ -333,7 +333,7 @@ static int run_debug(const struct ctl_args *args, struct tt_err *err)
     options->session = args->session;
     options->timeout_s = args->common.timeout_s;
     struct debug debug = {
-        .image = options->image, .target = options->target, .name = options->wish.container};
+        .image = options->image, .target = options->target, .name = options->request.container};
     char name[32];
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, QUERY_SIZE_MAX);
@@ -342,8 +342,8 @@ static int run_debug(const struct ctl_args *args, struct tt_err *err)
     }
     (void)snprintf(name, sizeof name, "debug-%05x", (unsigned)(tt_random_u64() & 0xfffff));
     debug.name = debug.name != NULL ? debug.name : name;
-    options->wish.word = args->words[0];
-    options->wish.container = debug.name;
+    options->request.word = args->words[0];
+    options->request.container = debug.name;
     write_debug(&debug, options, args, &text);
     int r = tt_buf_ok(&text) ? add_debug(options, &debug, tt_buf_view(&text), err)
                              : TT_FAIL(err, TT_ETOOLARGE, "the command is too long");
@@ -353,12 +353,12 @@ static int run_debug(const struct ctl_args *args, struct tt_err *err)
         }
         return r;
     }
-    if (debug.has_ended) {
+    if (debug.has_terminated) {
         return show_log(options, err);
     }
     tt_buf_reset(&text);
     write_streams(options, &text);
-    options->wish.query = tt_buf_view(&text);
+    options->request.query = tt_buf_view(&text);
     return attach(options, err);
 }
 
@@ -388,7 +388,7 @@ static int forward_to(struct options *options, struct ctl_forward *forward, stru
 {
     struct ctl_session *session = options->session;
     struct ctl_log_sources sources = {.items = NULL};
-    int r = find(options, session, &sources, err);
+    int r = find_container(options, session, &sources, err);
     if (r == TT_OK) {
         forward->kubeconfig = ctl_session_kubeconfig(session);
         forward->path = tt_str_c(sources.items[0].path);
@@ -408,14 +408,14 @@ static int run_forward(const struct ctl_args *args, struct tt_err *err)
     for (size_t i = 1; i < args->word_count && r == TT_OK; i++) {
         r = parse_port(args->words[i], &forward.ports[forward.port_count++], err);
     }
-    options->wish.word = args->words[0];
-    options->wish.query = TT_STR("");
+    options->request.word = args->words[0];
+    options->request.query = TT_STR("");
     forward.address = options->address;
     return r == TT_OK ? forward_to(options, &forward, err) : r;
 }
 
 static const struct ctl_option stream_options[] = {
-    CTL_OPTION(struct options, wish.container, "container", 'c', "NAME",
+    CTL_OPTION(struct options, request.container, "container", 'c', "NAME",
                "Container name (default: the pod's default container, or the first)"),
     CTL_OPTION(struct options, has_input, "stdin", 'i', NULL,
                "Pass standard input to the container"),
@@ -425,7 +425,7 @@ static const struct ctl_option stream_options[] = {
 };
 
 static const struct ctl_option copy_options[] = {
-    CTL_OPTION(struct options, wish.container, "container", 'c', "NAME",
+    CTL_OPTION(struct options, request.container, "container", 'c', "NAME",
                "Container name (default: the pod's default container, or the first)"),
     {.name = NULL},
 };
@@ -435,7 +435,7 @@ static const struct ctl_option debug_options[] = {
                "Image of the debug container (required)"),
     CTL_OPTION(struct options, target, "target", 0, "CONTAINER",
                "Share the process namespace of this container"),
-    CTL_OPTION(struct options, wish.container, "container", 'c', "NAME",
+    CTL_OPTION(struct options, request.container, "container", 'c', "NAME",
                "Name of the debug container (default: debug- and a random suffix)"),
     CTL_OPTION(struct options, has_input, "stdin", 'i', NULL,
                "Pass standard input to the container"),
@@ -461,7 +461,7 @@ const struct ctl_command ctl_session_commands[] = {
                 "  tuttictl exec -i -t deploy/web -c app -- sh\n"
                 "  tuttictl exec -i db-0 -- psql < dump.sql",
         .options = stream_options,
-        .state = CTL_STATE(struct options, .wish.subresource = "exec"),
+        .state = CTL_STATE(struct options, .request.subresource = "exec"),
         .args_min = 2,
         .args_max = CTL_WORDS_MAX,
         .needs_session = true,
@@ -476,7 +476,7 @@ const struct ctl_command ctl_session_commands[] = {
                 "Examples:\n"
                 "  tuttictl attach -i reader",
         .options = stream_options,
-        .state = CTL_STATE(struct options, .wish.subresource = "attach"),
+        .state = CTL_STATE(struct options, .request.subresource = "attach"),
         .args_min = 1,
         .args_max = 1,
         .needs_session = true,
@@ -493,7 +493,7 @@ const struct ctl_command ctl_session_commands[] = {
                 "  tuttictl cp settings.json web-1:/etc/app/settings.json\n"
                 "  tuttictl cp deploy/web:/var/log/app ./logs -c app",
         .options = copy_options,
-        .state = CTL_STATE(struct options, .wish.subresource = "exec"),
+        .state = CTL_STATE(struct options, .request.subresource = "exec"),
         .args_min = 2,
         .args_max = 2,
         .needs_session = true,
@@ -509,7 +509,7 @@ const struct ctl_command ctl_session_commands[] = {
                 "  tuttictl debug -i -t web-1 --image busybox --target app -- sh\n"
                 "  tuttictl debug web-1 --image tools -- tcpdump -w /tmp/packets",
         .options = debug_options,
-        .state = CTL_STATE(struct options, .wish.subresource = "attach"),
+        .state = CTL_STATE(struct options, .request.subresource = "attach"),
         .args_min = 1,
         .args_max = CTL_WORDS_MAX,
         .needs_session = true,
@@ -524,7 +524,7 @@ const struct ctl_command ctl_session_commands[] = {
                 "  tuttictl port-forward web-1 8080:80\n"
                 "  tuttictl port-forward deploy/db :5432",
         .options = forward_options,
-        .state = CTL_STATE(struct options, .wish = {.subresource = "portforward", .container = ""},
+        .state = CTL_STATE(struct options, .request = {.subresource = "portforward", .container = ""},
                            .address = "127.0.0.1"),
         .args_min = 2,
         .args_max = CTL_FORWARD_PORTS_MAX + 1,

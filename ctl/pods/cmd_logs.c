@@ -12,7 +12,7 @@ enum { FOLLOWED_MAX = 20, TAIL_SELECTED = 10, QUERY_SIZE_MAX = 4096 };
 
 struct logs {
     uint64_t timeout_s;                        /* --request-timeout; 0: the default */
-    struct ctl_log_wish wish;                  /* its query is built from the other options */
+    struct ctl_log_request request;                  /* its query is built from the other options */
     const char *since, *since_time;            /* "5m" or RFC 3339; at most one; may be NULL */
     uint64_t tail;                             /* lines; UINT64_MAX: all */
     uint64_t followed_max;                     /* maximum number of concurrent streams */
@@ -41,7 +41,7 @@ static int write_since(const struct logs *logs, struct tt_buf *query, struct tt_
 
 static int write_query(struct logs *logs, struct tt_buf *query, struct tt_err *err)
 {
-    if (logs->tail == UINT64_MAX && logs->wish.labels != NULL) {
+    if (logs->tail == UINT64_MAX && logs->request.labels != NULL) {
         logs->tail = TAIL_SELECTED; /* default with a selector */
     }
     tt_buf_printf(query, "follow=%s&previous=%s&timestamps=%s", logs->follow ? "true" : "false",
@@ -50,25 +50,25 @@ static int write_query(struct logs *logs, struct tt_buf *query, struct tt_err *e
         tt_buf_printf(query, "&tailLines=%llu", (unsigned long long)logs->tail);
     }
     int r = write_since(logs, query, err);
-    logs->wish.query = tt_buf_view(query);
+    logs->request.query = tt_buf_view(query);
     return r;
 }
 
 static int prepare_logs(const struct ctl_args *args, struct tt_err *err)
 {
     struct logs *logs = args->state;
-    struct ctl_log_wish *wish = &logs->wish;
+    struct ctl_log_request *request = &logs->request;
     size_t count = args->word_count;
-    if (count == 2 && wish->container == NULL && strchr(args->words[0], '/') == NULL) {
-        wish->container = args->words[--count]; /* logs POD CONTAINER */
+    if (count == 2 && request->container == NULL && strchr(args->words[0], '/') == NULL) {
+        request->container = args->words[--count]; /* logs POD CONTAINER */
     }
-    wish->word = count > 0 ? args->words[0] : NULL;
-    if (count > 1 || (wish->word != NULL) == (wish->labels != NULL)) {
+    request->word = count > 0 ? args->words[0] : NULL;
+    if (count > 1 || (request->word != NULL) == (request->labels != NULL)) {
         return TT_FAIL(
             err, TT_EBADREQUEST,
             "expected POD, TYPE/NAME or -l SELECTOR; run \"tuttictl get pods\" to list the pods");
     }
-    if (wish->container != NULL && wish->all_containers) {
+    if (request->container != NULL && request->all_containers) {
         return TT_FAIL(err, TT_EBADREQUEST, "-c cannot be used with --all-containers");
     }
     return TT_OK;
@@ -84,7 +84,7 @@ static int show(const struct logs *logs, struct ctl_session *session,
     }
     const struct ctl_log_show show = {.kubeconfig = ctl_session_kubeconfig(session),
                                       .sources = sources,
-                                      .at_once = logs->follow ? sources->count : 1,
+                                      .concurrency = logs->follow ? sources->count : 1,
                                       .timeout_ms =
                                           logs->follow ? UINT64_MAX : logs->timeout_s * 1000,
                                       .prefix = logs->prefix};
@@ -102,7 +102,7 @@ static int run_logs(const struct ctl_args *args, struct tt_err *err)
     tt_buf_init(&query, QUERY_SIZE_MAX);
     int r = write_query(logs, &query, err);
     if (r == TT_OK) {
-        r = ctl_log_sources_find(session, &logs->wish, &sources, err);
+        r = ctl_log_sources_find(session, &logs->request, &sources, err);
     }
     if (r == TT_OK) {
         r = show(logs, session, &sources, err);
@@ -112,13 +112,13 @@ static int run_logs(const struct ctl_args *args, struct tt_err *err)
 }
 
 static const struct ctl_option logs_options[] = {
-    CTL_OPTION(struct logs, wish.labels, "selector", 'l', "SELECTOR",
+    CTL_OPTION(struct logs, request.labels, "selector", 'l', "SELECTOR",
                "Filter by label selector, such as a=b,c!=d"),
-    CTL_OPTION(struct logs, wish.container, "container", 'c', "NAME",
+    CTL_OPTION(struct logs, request.container, "container", 'c', "NAME",
                "Container name (default: the pod's default container, or the first)"),
-    CTL_OPTION(struct logs, wish.all_containers, "all-containers", 0, NULL,
+    CTL_OPTION(struct logs, request.all_containers, "all-containers", 0, NULL,
                "Print the logs of all containers in each pod"),
-    CTL_OPTION(struct logs, wish.all_pods, "all-pods", 0, NULL,
+    CTL_OPTION(struct logs, request.all_pods, "all-pods", 0, NULL,
                "Print the logs of all pods of the workload"),
     CTL_OPTION(struct logs, follow, "follow", 'f', NULL, "Stream the logs"),
     CTL_OPTION(struct logs, tail, "tail", 0, "LINES",

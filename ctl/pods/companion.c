@@ -12,12 +12,12 @@
 static int spawn(struct ctl_companion *companion, const char *const *words, const int ends[2])
 {
     posix_spawn_file_actions_t actions;
-    int theirs = companion->end == STDIN_FILENO ? STDOUT_FILENO : STDIN_FILENO;
+    int child_fd = companion->fd == STDIN_FILENO ? STDOUT_FILENO : STDIN_FILENO;
     int r = posix_spawn_file_actions_init(&actions);
     if (r != 0) {
         return r;
     }
-    r = posix_spawn_file_actions_adddup2(&actions, ends[theirs], theirs);
+    r = posix_spawn_file_actions_adddup2(&actions, ends[child_fd], child_fd);
     if (r == 0) {
         r = posix_spawnp(&companion->pid, words[0], &actions, NULL, (char **)(uintptr_t)words,
                          environ);
@@ -26,18 +26,18 @@ static int spawn(struct ctl_companion *companion, const char *const *words, cons
     return r;
 }
 
-int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int end,
+int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int fd,
                         struct tt_err *err)
 {
     int ends[2]; /* read end 0, write end 1, like stdin and stdout */
-    TT_ASSERT(end == STDIN_FILENO || end == STDOUT_FILENO);
-    *companion = (struct ctl_companion){.name = words[0], .end = end};
-    companion->saved = fcntl(end, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    TT_ASSERT(fd == STDIN_FILENO || fd == STDOUT_FILENO);
+    *companion = (struct ctl_companion){.name = words[0], .fd = fd};
+    companion->saved = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     if (companion->saved < 0 || pipe2(ends, O_CLOEXEC) != 0) {
         return TT_FAIL_ERRNO(err, errno, "create a pipe for %s", words[0]);
     }
     int r = spawn(companion, words, ends);
-    r = r == 0 && dup2(ends[end], end) < 0 ? errno : r;
+    r = r == 0 && dup2(ends[fd], fd) < 0 ? errno : r;
     (void)close(ends[0]); /* nothing was written */
     (void)close(ends[1]);
     return r == 0 ? TT_OK : TT_FAIL_ERRNO(err, r, "run %s", words[0]);
@@ -48,7 +48,7 @@ int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err)
     int status = 0;
     pid_t pid;
     (void)fflush(stdout); /* the child's exit status reports a failure */
-    int r = dup2(companion->saved, companion->end);
+    int r = dup2(companion->saved, companion->fd);
     TT_ASSERT(r >= 0); /* both descriptors are open */
     (void)close(companion->saved);
     do {

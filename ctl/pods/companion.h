@@ -14,12 +14,12 @@
 struct ctl_companion {
     const char *name; /* borrowed; words[0] */
     pid_t pid;
-    int end;          /* the piped descriptor: stdin or stdout */
+    int fd;          /* the piped descriptor: stdin or stdout */
     int saved;        /* duplicate of the original descriptor */
 };
 /* Starts the child and pipes it to `fd`, which is STDIN_FILENO or STDOUT_FILENO. `words` is its
  * NULL-terminated argv; words[0] is searched for in PATH. */
-int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int end,
+int ctl_companion_start(struct ctl_companion *companion, const char *const *words, int fd,
                         struct tt_err *err) TT_MUST_USE;
 /* Restores the original descriptor, which closes the pipe, and waits for the child to exit. */
 int ctl_companion_finish(struct ctl_companion *companion, struct tt_err *err) TT_MUST_USE;

@@ -11,7 +11,7 @@
 #include "ctl/pods/link.h"
 #include "lib/tls/address.h"
 
-enum { MAILBOX_MAX = 16, READ_SIZE = 32 << 10, BACKLOG = 64, WAITING_MAX = 1 << 20 };
+enum { MAILBOX_MAX = 16, READ_SIZE = 32 << 10, BACKLOG = 64, WRITE_QUEUE_MAX = 1 << 20 };
 
 struct forwarding {
     struct ctl_link link;              /* the connection to the pod */
@@ -38,11 +38,11 @@ struct connection {
     uv_tcp_t tcp;                  /* the local client */
     uint32_t status_id;            /* error stream ID; the data stream is ID + 2 */
     bool is_closing;               /* freed once the handle is closed */
-    bool has_ended;                /* the client has sent EOF */
+    bool is_eof;                /* the client has sent EOF */
 };
 struct write {
     uv_write_t uv;
-    struct tt_bytes *run; /* the data being written */
+    struct tt_bytes *data; /* the data being written */
 };
 
 /* ---- connections ---- */
@@ -76,7 +76,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
     if (size == 0) {
         return;
     }
-    connection->has_ended = size < 0;
+    connection->is_eof = size < 0;
     ctl_link_send(&forwarding->link, connection->status_id + 2,
                   tt_str(buf->base, size > 0 ? (size_t)size : 0), size < 0);
     if (size < 0 || ctl_link_is_full(&forwarding->link)) {
@@ -94,27 +94,27 @@ static void link_writable(struct ctl_link *link)
     struct tt_list *node = forwarding->connections.next;
     for (; node != &forwarding->connections; node = node->next) {
         struct connection *connection = TT_CONTAINER_OF(node, struct connection, link);
-        if (!connection->has_ended) {
+        if (!connection->is_eof) {
             (void)uv_read_start((uv_stream_t *)&connection->tcp, on_alloc,
                                 on_read); /* fails only if already reading */
         }
     }
 }
 
-static bool is_anybody_slow(const struct forwarding *forwarding)
+static bool has_slow_connection(const struct forwarding *forwarding)
 {
     bool slow = false;
     const struct tt_list *node = forwarding->connections.next;
     for (; node != &forwarding->connections && !slow; node = node->next) {
         const struct connection *connection = TT_CONTAINER_OF(node, const struct connection, link);
-        slow = uv_stream_get_write_queue_size((const uv_stream_t *)&connection->tcp) > WAITING_MAX;
+        slow = uv_stream_get_write_queue_size((const uv_stream_t *)&connection->tcp) > WRITE_QUEUE_MAX;
     }
     return slow;
 }
 
-static void adapt(struct forwarding *forwarding)
+static void update_backpressure(struct forwarding *forwarding)
 {
-    bool slow = is_anybody_slow(forwarding);
+    bool slow = has_slow_connection(forwarding);
     if (slow != forwarding->is_paused && forwarding->link.tunnel != NULL) {
         forwarding->is_paused = slow;
         tt_http_tunnel_pause(forwarding->link.tunnel, slow);
@@ -125,31 +125,31 @@ static void on_written(uv_write_t *uv, int status)
 {
     struct write *write = uv->data;
     struct connection *connection = uv->handle->data;
-    tt_bytes_unref(write->run);
+    tt_bytes_unref(write->data);
     tt_free(write);
     if (status < 0) {
         connection_close(connection);
     }
-    adapt(connection->forwarding);
+    update_backpressure(connection->forwarding);
 }
 
 static void write_to(struct connection *connection, struct tt_str bytes)
 {
     struct write *write = TT_NEW(struct write);
     uint8_t *data = NULL;
-    write->run = tt_bytes_new_uninit(bytes.len, &data);
+    write->data = tt_bytes_new_uninit(bytes.len, &data);
     write->uv.data = write;
     memcpy(data, bytes.ptr, bytes.len);
     uv_buf_t part = uv_buf_init((char *)data, (unsigned)bytes.len);
     int r = uv_write(&write->uv, (uv_stream_t *)&connection->tcp, &part, 1, on_written);
     if (r < 0) {
-        tt_bytes_unref(write->run);
+        tt_bytes_unref(write->data);
         tt_free(write);
         connection_close(connection);
     }
 }
 
-static void on_shut(uv_shutdown_t *shutdown, int status)
+static void on_shutdown(uv_shutdown_t *shutdown, int status)
 {
     struct connection *connection = shutdown->handle->data;
     (void)status; /* closed regardless of the result */
@@ -161,7 +161,7 @@ static void on_shut(uv_shutdown_t *shutdown, int status)
 static void finish(struct connection *connection)
 {
     uv_shutdown_t *shutdown = TT_NEW(uv_shutdown_t);
-    if (uv_shutdown(shutdown, (uv_stream_t *)&connection->tcp, on_shut) < 0) {
+    if (uv_shutdown(shutdown, (uv_stream_t *)&connection->tcp, on_shutdown) < 0) {
         tt_free(shutdown);
         connection_close(connection);
     }
@@ -226,7 +226,7 @@ static void link_event(struct ctl_link *link, const struct tt_spdy_event *event)
         connection_close(connection);
     } else if (!is_status && event->bytes.len > 0) {
         write_to(connection, event->bytes);
-        adapt(forwarding);
+        update_backpressure(forwarding);
     }
     if (!is_status && event->is_end && !connection->is_closing) {
         finish(connection);

@@ -59,7 +59,7 @@ static void tunnel_closed(void *ctx, const struct tt_err *cause)
     struct tt_str body;
     struct tt_err err;
     tt_err_init(&err);
-    int status = tt_http_tunnel_refusal(link->tunnel, &body);
+    int status = tt_http_tunnel_rejection(link->tunnel, &body);
     link->tunnel = NULL;
     if (status >= 300) {
         (void)tt_api_status_error(status, body, &err);
@@ -79,9 +79,9 @@ static int connect_next(struct ctl_link *link, struct tt_err *err)
 {
     const struct tt_endpoint *endpoint = &link->kubeconfig->endpoint[link->endpoint];
     const char *name = link->kubeconfig->server_name;
-    const char *before = link->kubeconfig->path;
+    const char *prefix = link->kubeconfig->path;
     TT_AUTO_FREE char *path =
-        tt_xasprintf("%s%.*s", before != NULL ? before : "", TT_STR_ARG(link->path));
+        tt_xasprintf("%s%.*s", prefix != NULL ? prefix : "", TT_STR_ARG(link->path));
     const struct tt_http_repeated protocol = {
         {TT_STR("x-stream-protocol-version"), tt_str_c(link->protocol)}, NULL};
     const struct tt_http_tunnel_config config = {

@@ -17,7 +17,7 @@ enum { SELECTOR_SIZE_MAX = 8192 };
 
 struct search {
     struct ctl_session *session;     /* borrowed */
-    const struct ctl_log_wish *wish; /* borrowed */
+    const struct ctl_log_request *request; /* borrowed */
     struct ctl_log_sources *sources; /* borrowed; receives the results */
 };
 
@@ -38,10 +38,10 @@ static int add_source(struct search *search, yyjson_val *pod, struct tt_str cont
     tt_uri_encode(&path, tt_json_get_str(pod, "metadata.namespace"));
     tt_buf_c(&path, "/pods/");
     tt_uri_encode(&path, name);
-    const char *subresource = search->wish->subresource;
+    const char *subresource = search->request->subresource;
     tt_buf_printf(&path, "/%s?container=", subresource != NULL ? subresource : "log");
     tt_uri_encode(&path, container);
-    tt_buf_printf(&path, "&%.*s", TT_STR_ARG(search->wish->query));
+    tt_buf_printf(&path, "&%.*s", TT_STR_ARG(search->request->query));
     sources->items = tt_xrealloc(sources->items, (sources->count + 1) * sizeof sources->items[0]);
     sources->items[sources->count++] = (struct ctl_log_source){
         .path = tt_str_xdup(tt_buf_view(&path)),
@@ -62,7 +62,7 @@ static int add_all(struct search *search, yyjson_val *pod, const char *list, str
     return r;
 }
 
-static void say_choice(yyjson_val *containers, struct tt_str chosen)
+static void print_default_container(yyjson_val *containers, struct tt_str chosen)
 {
     yyjson_arr_iter iter = yyjson_arr_iter_with(containers);
     yyjson_val *container;
@@ -75,22 +75,22 @@ static void say_choice(yyjson_val *containers, struct tt_str chosen)
 
 static int add_pod(struct search *search, yyjson_val *pod, struct tt_err *err)
 {
-    const struct ctl_log_wish *wish = search->wish;
+    const struct ctl_log_request *request = search->request;
     yyjson_val *containers = tt_json_get(pod, "spec.containers");
-    if (wish->all_containers) {
+    if (request->all_containers) {
         int r = add_all(search, pod, "spec.initContainers", err);
         r = r == TT_OK ? add_all(search, pod, "spec.containers", err) : r;
         return r == TT_OK ? add_all(search, pod, "spec.ephemeralContainers", err) : r;
     }
-    if (wish->container != NULL) {
-        return add_source(search, pod, tt_str_c(wish->container), err);
+    if (request->container != NULL) {
+        return add_source(search, pod, tt_str_c(request->container), err);
     }
     struct tt_str chosen =
         tt_json_str_of(yyjson_obj_get(tt_json_get(pod, "metadata.annotations"), DEFAULT_CONTAINER));
     if (chosen.len == 0) {
         chosen = tt_json_get_str(yyjson_arr_get_first(containers), "name");
         if (yyjson_arr_size(containers) > 1) {
-            say_choice(containers, chosen);
+            print_default_container(containers, chosen);
         }
     }
     return add_source(search, pod, chosen, err);
@@ -107,14 +107,14 @@ static void pods_path(const struct search *search, struct tt_str ns, struct tt_b
 
 static int add_named(struct search *search, struct tt_str name, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     pods_path(search, TT_STR(""), &path);
     tt_buf_char(&path, '/');
     tt_uri_encode(&path, name);
-    int r = ctl_get(search->session, tt_buf_view(&path), &answer, err);
-    return r == TT_OK ? add_pod(search, yyjson_doc_get_root(answer.doc), err) : r;
+    int r = ctl_get(search->session, tt_buf_view(&path), &response, err);
+    return r == TT_OK ? add_pod(search, yyjson_doc_get_root(response.doc), err) : r;
 }
 
 static yyjson_val *first_running(yyjson_val *pods)
@@ -135,30 +135,30 @@ static yyjson_val *first_running(yyjson_val *pods)
 static int add_selected(struct search *search, struct tt_str selector, const char *owner,
                         struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, 2 * CTL_PATH_SIZE_MAX);
     pods_path(search, TT_STR(""), &path);
     tt_buf_c(&path, "?labelSelector=");
     tt_uri_encode(&path, selector);
     tt_buf_char(&path, '&');
-    int r = ctl_list(search->session, tt_buf_view(&path), &answer, err);
+    int r = ctl_list(search->session, tt_buf_view(&path), &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *pods = yyjson_obj_get(yyjson_doc_get_root(answer.doc), "items");
+    yyjson_val *pods = yyjson_obj_get(yyjson_doc_get_root(response.doc), "items");
     size_t count = yyjson_arr_size(pods);
     if (count == 0) {
         return TT_FAIL(err, TT_ENOTFOUND,
                        "no pods match %.*s in namespace %.*s; run \"tuttictl get pods --show-labels\"",
                        TT_STR_ARG(selector), TT_STR_ARG(ctl_session_namespace(search->session)));
     }
-    if (owner != NULL && !search->wish->all_pods) {
+    if (owner != NULL && !search->request->all_pods) {
         yyjson_val *pod = first_running(pods);
         if (count > 1) {
             (void)fprintf(stderr, "Using pod/%.*s, one of %zu pods of %s%s\n",
                           TT_STR_ARG(tt_json_get_str(pod, "metadata.name")), count, owner,
-                          search->wish->subresource == NULL ? " (use --all-pods for all)" : "");
+                          search->request->subresource == NULL ? " (use --all-pods for all)" : "");
         }
         return add_pod(search, pod, err);
     }
@@ -174,7 +174,7 @@ static int add_selected(struct search *search, struct tt_str selector, const cha
 
 static int add_owned(struct search *search, const struct ctl_target *target, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf selector;
     TT_AUTO_BUF struct tt_buf label;
@@ -184,11 +184,11 @@ static int add_owned(struct search *search, const struct ctl_target *target, str
     ctl_resource_path(target->resource, ctl_session_namespace(search->session), target->name,
                       &path);
     ctl_resource_label(target->resource, target->name, &label);
-    int r = ctl_get(search->session, tt_buf_view(&path), &answer, err);
+    int r = ctl_get(search->session, tt_buf_view(&path), &response, err);
     if (r != TT_OK) {
         return r;
     }
-    ctl_selector_write(&selector, tt_json_get(yyjson_doc_get_root(answer.doc), "spec.selector"));
+    ctl_selector_write(&selector, tt_json_get(yyjson_doc_get_root(response.doc), "spec.selector"));
     if (selector.len == 0 || !tt_buf_ok(&selector)) {
         return TT_FAIL(err, TT_EBADREQUEST, "%s selects no pods: name a pod, or use -l SELECTOR",
                        label.ptr);
@@ -196,7 +196,7 @@ static int add_owned(struct search *search, const struct ctl_target *target, str
     return add_selected(search, tt_buf_view(&selector), label.ptr, err);
 }
 
-static int add_word(struct search *search, const char *word, struct tt_err *err)
+static int add_argument(struct search *search, const char *word, struct tt_err *err)
 {
     TT_AUTO(ctl_resources) resources = NULL;
     TT_AUTO_FREE struct ctl_targets *targets = NULL;
@@ -216,15 +216,15 @@ static int add_word(struct search *search, const char *word, struct tt_err *err)
     return is_pod ? add_named(search, target->name, err) : add_owned(search, target, err);
 }
 
-int ctl_log_sources_find(struct ctl_session *session, const struct ctl_log_wish *wish,
+int ctl_log_sources_find(struct ctl_session *session, const struct ctl_log_request *request,
                          struct ctl_log_sources *ret, struct tt_err *err)
 {
-    struct search search = {session, wish, ret};
-    TT_ASSERT((wish->word != NULL) != (wish->labels != NULL));
+    struct search search = {session, request, ret};
+    TT_ASSERT((request->word != NULL) != (request->labels != NULL));
     ret->items = NULL;
     ret->count = 0;
-    int r = wish->word != NULL ? add_word(&search, wish->word, err)
-                               : add_selected(&search, tt_str_c(wish->labels), NULL, err);
+    int r = request->word != NULL ? add_argument(&search, request->word, err)
+                               : add_selected(&search, tt_str_c(request->labels), NULL, err);
     if (r != TT_OK) {
         ctl_log_sources_fini(ret);
     }

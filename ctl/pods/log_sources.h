@@ -12,7 +12,7 @@
 enum { CTL_LOG_SOURCES_MAX = 1000 };
 
 /* The selection from the command line. */
-struct ctl_log_wish {
+struct ctl_log_request {
     const char *word;        /* POD or TYPE/NAME; NULL if `labels` is set */
     const char *labels;      /* label selector; NULL if `word` is set */
     const char *container;   /* NULL: the default container, or all */
@@ -31,7 +31,7 @@ struct ctl_log_sources {
     struct ctl_log_source *items; /* owned, including their strings */
     size_t count;                 /* at most CTL_LOG_SOURCES_MAX */
 };
-int ctl_log_sources_find(struct ctl_session *session, const struct ctl_log_wish *wish,
+int ctl_log_sources_find(struct ctl_session *session, const struct ctl_log_request *request,
                          struct ctl_log_sources *ret, struct tt_err *err) TT_MUST_USE;
 void ctl_log_sources_fini(struct ctl_log_sources *sources);
 

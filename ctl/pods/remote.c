@@ -21,7 +21,7 @@ enum {
     READ_SIZE = 32 << 10,
     STATUS_MAX = 64 << 10,
     FAILED = 1,
-    PATIENCE_MS = 3600 * 1000
+    STALL_MS_MAX = 3600 * 1000
 };
 enum stream_id {
     STREAM_STATUS = 1,
@@ -38,8 +38,8 @@ struct session {
     struct ctl_terminal terminal;    /* raw while the session runs */
     uv_poll_t input;                 /* standard input, unless it is a file */
     uv_signal_t resized;             /* SIGWINCH */
-    uint32_t asked;                  /* number of streams opened */
-    uint32_t taken;                  /* number of streams that the server accepted */
+    uint32_t opened_count;                  /* number of streams opened */
+    uint32_t accepted_count;                  /* number of streams that the server accepted */
     struct tt_buf status;            /* contents of the error stream */
     struct tt_err err;               /* code 0: no error */
     bool is_file;                    /* input is read without polling */
@@ -83,7 +83,7 @@ static void on_input(uv_poll_t *poll, int status, int events)
 }
 
 /* Resumes reading input once the link accepts more data. */
-static void input_go_on(struct session *session)
+static void input_resume(struct session *session)
 {
     while (session->is_file && !ctl_link_is_full(&session->link)) {
         if (!input_read(session)) {
@@ -105,7 +105,7 @@ static void input_begin(struct session *session)
     session->input.data = session;
     session->is_polled = r == 0;
     session->is_file = r != 0;
-    input_go_on(session);
+    input_resume(session);
 }
 
 static void send_size(struct session *session)
@@ -129,7 +129,7 @@ static void open_stream(struct session *session, enum stream_id id, const char *
 {
     const struct tt_http_header header = {TT_STR("streamtype"), tt_str_c(type)};
     ctl_link_stream(&session->link, id, &header, 1);
-    session->asked++;
+    session->opened_count++;
 }
 
 static void link_opened(struct ctl_link *link)
@@ -167,7 +167,7 @@ static void link_event(struct ctl_link *link, const struct tt_spdy_event *event)
 {
     struct session *session = TT_CONTAINER_OF(link, struct session, link);
     if (event->kind == TT_SPDY_REPLY) {
-        if (++session->taken == session->asked) {
+        if (++session->accepted_count == session->opened_count) {
             begin(session);
         }
     } else if (event->kind == TT_SPDY_DATA && event->id == STREAM_OUT) {
@@ -181,7 +181,7 @@ static void link_event(struct ctl_link *link, const struct tt_spdy_event *event)
 
 static void link_writable(struct ctl_link *link)
 {
-    input_go_on(TT_CONTAINER_OF(link, struct session, link));
+    input_resume(TT_CONTAINER_OF(link, struct session, link));
 }
 
 static void link_closed(struct ctl_link *link, const struct tt_err *err)
@@ -224,7 +224,7 @@ static void on_stop(void *ctx)
 }
 
 /* Returns the exit code from the final Status, or an error if it has none. */
-static int result(const struct session *session, struct tt_err *err)
+static int exit_code_of(const struct session *session, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 4 * STATUS_MAX);
     yyjson_doc *doc = NULL;
@@ -255,7 +255,7 @@ int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err)
                                           .on_start = on_start,
                                           .on_stop = on_stop,
                                           .ctx = &session,
-                                          .stall_ms_max = PATIENCE_MS}; /* may block on the user */
+                                          .stall_ms_max = STALL_MS_MAX}; /* may block on the user */
     tt_err_init(&session.err);
     tt_buf_init(&session.status, STATUS_MAX);
     int r = remote->has_terminal ? ctl_terminal_raw(&session.terminal, err) : TT_OK;
@@ -271,7 +271,7 @@ int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err)
     ctl_terminal_restore(&session.terminal);
     tt_loop_free(session.loop);
     ctl_link_fini(&session.link);
-    r = r == TT_OK ? result(&session, err) : r;
+    r = r == TT_OK ? exit_code_of(&session, err) : r;
     tt_buf_fini(&session.status);
     return r;
 }

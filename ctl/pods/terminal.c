@@ -7,10 +7,10 @@
 
 int ctl_terminal_raw(struct ctl_terminal *terminal, struct tt_err *err)
 {
-    if (tcgetattr(STDIN_FILENO, &terminal->before) != 0) {
+    if (tcgetattr(STDIN_FILENO, &terminal->saved) != 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "-t: standard input is not a terminal");
     }
-    struct termios raw = terminal->before;
+    struct termios raw = terminal->saved;
     cfmakeraw(&raw);
     if (tcsetattr(STDIN_FILENO, TCSADRAIN, &raw) != 0) {
         return TT_FAIL_ERRNO(err, errno, "set up the terminal");
@@ -23,7 +23,7 @@ void ctl_terminal_restore(struct ctl_terminal *terminal)
 {
     if (terminal->is_raw) {
         terminal->is_raw = false;
-        (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &terminal->before); /* the terminal may have been closed */
+        (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &terminal->saved); /* the terminal may have been closed */
     }
 }
 

@@ -11,7 +11,7 @@
 #include "base/str.h"
 
 struct ctl_terminal {
-    struct termios before; /* original settings; valid if is_raw */
+    struct termios saved; /* original settings; valid if is_raw */
     bool is_raw;
 };
 int ctl_terminal_raw(struct ctl_terminal *terminal, struct tt_err *err) TT_MUST_USE;

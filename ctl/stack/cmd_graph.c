@@ -4,15 +4,15 @@
 #include "ctl/common/output.h"
 #include "ctl/stack/plan.h"
 
-static int ask(struct ctl_session *session, const struct tt_option_values *files,
-               struct tt_str stack, struct ctl_answer *ret, struct tt_err *err)
+static int request_plan(struct ctl_session *session, const struct tt_option_values *files,
+               struct tt_str stack, struct ctl_response *ret, struct tt_err *err)
 {
     struct ctl_manifest manifest;
     const struct ctl_plan_request request = {
         .manifest = &manifest, .stacks = &stack, .stack_count = stack.len > 0, .is_whole = true};
     ctl_manifest_init(&manifest);
     int r = files->count > 0 ? ctl_manifest_read(&manifest, files, false, err) : TT_OK;
-    r = r == TT_OK ? ctl_plan_ask(session, &request, ret, err) : r;
+    r = r == TT_OK ? ctl_plan_fetch(session, &request, ret, err) : r;
     ctl_manifest_fini(&manifest);
     return r;
 }
@@ -25,15 +25,15 @@ struct graph_options {
 static int run_graph(const struct ctl_args *args, struct tt_err *err)
 {
     const struct graph_options *options = args->state;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     if (args->word_count + (options->files.count > 0) != 1) {
         return TT_FAIL(err, TT_EBADREQUEST, "must specify exactly one of STACK and -f FILE");
     }
-    int r = ask(args->session, &options->files,
-                args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), &answer, err);
-    const struct ctl_graph_words words = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
-    yyjson_val *changes = yyjson_obj_get(yyjson_doc_get_root(answer.doc), "changes");
-    return r == TT_OK ? ctl_graph_print(changes, &words, options->output, err) : r;
+    int r = request_plan(args->session, &options->files,
+                args->word_count > 0 ? tt_str_c(args->words[0]) : TT_STR(""), &response, err);
+    const struct ctl_graph_headers headers = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
+    yyjson_val *changes = yyjson_obj_get(yyjson_doc_get_root(response.doc), "changes");
+    return r == TT_OK ? ctl_graph_print(changes, &headers, options->output, err) : r;
 }
 
 static const struct ctl_option graph_options[] = {

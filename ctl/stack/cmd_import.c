@@ -31,26 +31,26 @@ struct import {
     const char *out;              /* NULL: standard output */
     struct ctl_session *session;  /* borrowed */
     struct ctl_resources *kinds;  /* owned */
-    struct ctl_answer providers;  /* owned; the cluster's Providers */
-    struct ctl_answer definition; /* owned; the most recently read CRD */
+    struct ctl_response providers;  /* owned; the cluster's Providers */
+    struct ctl_response definition; /* owned; the most recently read CRD */
     struct tt_arena *arena;       /* owned; holds the state and the Stack */
     struct ctl_tf_state state;    /* the parsed state file */
     yyjson_mut_doc *doc;          /* the Stack, in `arena` */
     yyjson_mut_val **objects;     /* object for each state resource; NULL: skipped */
-    yyjson_mut_val *parts;        /* spec.resources of the Stack */
+    yyjson_mut_val *resources;        /* spec.resources of the Stack */
     size_t adopted_count;         /* number of resources imported */
     struct tt_buf report;         /* skipped resources, for standard error */
 };
 
-static int no_memory(struct tt_err *err)
+static int fail_too_large(struct tt_err *err)
 {
     return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
 }
 
 /* Adds a line to the report for a resource that is skipped. */
-static int leave_out(struct import *import, const struct ctl_tf_resource *resource, const char *why)
+static int skip_resource(struct import *import, const struct ctl_tf_resource *resource, const char *reason)
 {
-    tt_buf_printf(&import->report, "  %.*s: %s\n", TT_STR_ARG(resource->address), why);
+    tt_buf_printf(&import->report, "  %.*s: %s\n", TT_STR_ARG(resource->address), reason);
     return TT_OK;
 }
 
@@ -119,11 +119,11 @@ static int load_arguments_schema(struct import *import, const struct ctl_resourc
 {
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, PATH_SIZE_MAX);
-    struct tt_str present =
+    struct tt_str loaded =
         tt_json_get_str(yyjson_doc_get_root(import->definition.doc), "spec.names.plural");
-    if (!tt_str_eq(present, kind->plural)) {
-        ctl_answer_fini(&import->definition);
-        import->definition = (struct ctl_answer){0};
+    if (!tt_str_eq(loaded, kind->plural)) {
+        ctl_response_fini(&import->definition);
+        import->definition = (struct ctl_response){0};
         tt_buf_printf(&path,
                       "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%.*s." CLOUD_GROUP,
                       TT_STR_ARG(kind->plural));
@@ -139,14 +139,14 @@ static int load_arguments_schema(struct import *import, const struct ctl_resourc
     return TT_OK;
 }
 
-static bool add_part(struct import *import, struct tt_str name, yyjson_mut_val *object,
+static bool add_resource(struct import *import, struct tt_str name, yyjson_mut_val *object,
                      bool is_adopted, yyjson_mut_val *needs)
 {
-    yyjson_mut_val *part = TT_JSON_BUILD(import->doc, "{name: %, adopt: %?, object: %}",
+    yyjson_mut_val *entry = TT_JSON_BUILD(import->doc, "{name: %, adopt: %?, object: %}",
                                          TT_IN(name), TT_IN(is_adopted), TT_IN(object));
     return (yyjson_mut_arr_size(needs) == 0 ||
-            tt_json_put(import->doc, part, TT_STR("dependsOn"), needs)) &&
-           yyjson_mut_arr_append(import->parts, part);
+            tt_json_put(import->doc, entry, TT_STR("dependsOn"), needs)) &&
+           yyjson_mut_arr_append(import->resources, entry);
 }
 
 static bool put_base64(yyjson_mut_doc *doc, yyjson_mut_val *data, struct tt_str name,
@@ -158,22 +158,22 @@ static bool put_base64(yyjson_mut_doc *doc, yyjson_mut_val *data, struct tt_str 
 }
 
 /* Stores the instance's Terraform state in `data`, which lets the provider adopt it unchanged. */
-static bool put_knowledge(yyjson_mut_doc *doc, yyjson_mut_val *data,
+static bool put_state(yyjson_mut_doc *doc, yyjson_mut_val *data,
                           const struct ctl_tf_resource *resource)
 {
-    static const char *const parts[] = {"attributes", "schema_version", "private"};
+    static const char *const keys[] = {"attributes", "schema_version", "private"};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, STATE_SIZE_MAX);
     bool ok = data != NULL;
-    for (size_t i = 0; ok && i < sizeof parts / sizeof parts[0]; i++) {
-        yyjson_val *part = yyjson_obj_get(resource->instance, parts[i]);
+    for (size_t i = 0; ok && i < sizeof keys / sizeof keys[0]; i++) {
+        yyjson_val *member = yyjson_obj_get(resource->instance, keys[i]);
         tt_buf_reset(&text);
-        if (part && !yyjson_is_str(part)) {
-            tt_json_write(&text, part);
+        if (member && !yyjson_is_str(member)) {
+            tt_json_write(&text, member);
         }
-        struct tt_str value = yyjson_is_str(part) ? tt_json_str_of(part) : tt_buf_view(&text);
+        struct tt_str value = yyjson_is_str(member) ? tt_json_str_of(member) : tt_buf_view(&text);
         ok = tt_buf_ok(&text) &&
-             (value.len == 0 || put_base64(doc, data, tt_str_c(parts[i]), value));
+             (value.len == 0 || put_base64(doc, data, tt_str_c(keys[i]), value));
     }
     return ok;
 }
@@ -187,7 +187,7 @@ static bool add_secret(struct import *import, const struct ctl_tf_resource *reso
     yyjson_mut_val *data = yyjson_mut_obj(doc), *names = yyjson_mut_arr(doc);
     struct tt_str label = tt_json_mut_get_str(spec, "importSecret");
     yyjson_val *properties = yyjson_obj_get(schema, "properties"), *path;
-    bool ok = names && put_knowledge(doc, data, resource);
+    bool ok = names && put_state(doc, data, resource);
     size_t i, n;
     yyjson_arr_foreach(resource->sensitive, i, n, path)
     {
@@ -207,10 +207,10 @@ static bool add_secret(struct import *import, const struct ctl_tf_resource *reso
     }
     yyjson_mut_val *secret = TT_JSON_BUILD(doc, "{apiVersion: %, kind: %, data: %}", TT_IN("v1"),
                                            TT_IN("Secret"), TT_IN(data));
-    return ok && add_part(import, label, secret, false, NULL);
+    return ok && add_resource(import, label, secret, false, NULL);
 }
 
-static bool has_deep_secrets(const struct ctl_tf_resource *resource)
+static bool has_nested_secrets(const struct ctl_tf_resource *resource)
 {
     size_t i, n;
     yyjson_val *path;
@@ -231,13 +231,13 @@ static int adopt_cloud(struct import *import, const struct ctl_tf_resource *reso
     size_t provider_count = 0;
     struct tt_str provider = find_provider(import, resource, &provider_count);
     if (provider_count != 1) {
-        return leave_out(import, resource,
+        return skip_resource(import, resource,
                          provider_count == 0
                              ? "its kind exists, but no Provider lists its type: add the type to a Provider's spec.resources"
                              : "several Providers list its type: name the right one after the provider alias, or write the resource manually");
     }
-    if (has_deep_secrets(resource)) {
-        return leave_out(import, resource,
+    if (has_nested_secrets(resource)) {
+        return skip_resource(import, resource,
                          "a nested block has a sensitive value: write the resource manually, with spec.argumentSecrets");
     }
     int r = load_arguments_schema(import, kind, &schema, err);
@@ -250,11 +250,11 @@ static int adopt_cloud(struct import *import, const struct ctl_tf_resource *reso
         import->doc, "{provider: %, importSecret: %, arguments: %}", TT_IN(provider),
         TT_IN(secret ? secret : ""), TT_IN(ctl_tf_arguments(import->doc, resource, schema)));
     if (!secret || !spec || !add_secret(import, resource, schema, spec)) {
-        return no_memory(err);
+        return fail_too_large(err);
     }
     *ret_object = TT_JSON_BUILD(import->doc, "{apiVersion: %, kind: %, spec: %}",
                                 TT_IN(CLOUD_GROUP "/v1"), TT_IN(kind->kind), TT_IN(spec));
-    return *ret_object ? TT_OK : no_memory(err);
+    return *ret_object ? TT_OK : fail_too_large(err);
 }
 
 /* ---- objects of this cluster ---- */
@@ -276,12 +276,12 @@ static struct tt_str object_type(struct tt_str type)
  * so it stays only in the cluster. */
 static yyjson_mut_val *without_status(struct import *import, yyjson_val *live)
 {
-    static const char *const servers[] = {"uid",        "resourceVersion", "creationTimestamp",
+    static const char *const server_fields[] = {"uid",        "resourceVersion", "creationTimestamp",
                                           "generation", "managedFields",   "selfLink"};
     yyjson_mut_val *copy = ctl_tf_literal(import->doc, live);
     yyjson_mut_val *metadata = yyjson_mut_obj_get(copy, "metadata");
-    for (size_t i = 0; i < sizeof servers / sizeof servers[0]; i++) {
-        (void)tt_json_remove(metadata, tt_str_c(servers[i])); /* may be absent */
+    for (size_t i = 0; i < sizeof server_fields / sizeof server_fields[0]; i++) {
+        (void)tt_json_remove(metadata, tt_str_c(server_fields[i])); /* may be absent */
     }
     (void)tt_json_remove(copy, TT_STR("status")); /* may be absent */
     if (tt_str_eq_c(tt_json_get_str(live, "kind"), "Secret")) {
@@ -296,11 +296,11 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
     const struct ctl_resource *kind = find_kind(import, object_type(resource->type), false);
     yyjson_val *metadata = yyjson_arr_get_first(yyjson_obj_get(resource->attributes, "metadata"));
     struct tt_str uid = tt_json_get_str(metadata, "uid");
-    CTL_AUTO_ANSWER struct ctl_answer live = {0};
+    CTL_AUTO_RESPONSE struct ctl_response live = {0};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, PATH_SIZE_MAX);
     if (!kind || uid.len == 0) {
-        return leave_out(import, resource,
+        return skip_resource(import, resource,
                          "not a kind that this cluster serves: write the resource manually, with adopt: true if it exists here");
     }
     ctl_resource_path(kind, tt_json_get_str(metadata, "namespace"),
@@ -310,27 +310,27 @@ static int adopt_object(struct import *import, const struct ctl_tf_resource *res
     if (r == TT_ENOTFOUND ||
         (r == TT_OK && !tt_str_eq(tt_json_get_str(root, "metadata.uid"), uid))) {
         tt_err_init(err);
-        return leave_out(import, resource,
+        return skip_resource(import, resource,
                          "it belongs to another Kubernetes cluster: keep managing it with Terraform");
     }
     if (r) {
         return r;
     }
     *ret_object = without_status(import, root);
-    return *ret_object ? TT_OK : no_memory(err);
+    return *ret_object ? TT_OK : fail_too_large(err);
 }
 
 /* ---- the Stack ---- */
 
-static int decide(struct import *import, const struct ctl_tf_resource *resource,
+static int convert_resource(struct import *import, const struct ctl_tf_resource *resource,
                   yyjson_mut_val **ret_object, struct tt_err *err)
 {
-    if (resource->unfit) {
-        return leave_out(import, resource, resource->unfit);
+    if (resource->skip_reason) {
+        return skip_resource(import, resource, resource->skip_reason);
     }
     if (tt_str_eq_c(resource->type, "terraform_data") ||
         tt_str_eq_c(resource->type, "null_resource")) {
-        return leave_out(import, resource,
+        return skip_resource(import, resource,
                          "it exists only in Terraform: move its values to spec.parameters of the Stack");
     }
     const struct ctl_resource *kind = find_kind(import, resource->type, true);
@@ -340,13 +340,13 @@ static int decide(struct import *import, const struct ctl_tf_resource *resource,
     if (tt_str_starts(resource->type, TT_STR(KUBERNETES))) {
         return adopt_object(import, resource, ret_object, err);
     }
-    TT_AUTO_FREE char *why = tt_xasprintf("no Provider lists %.*s: add one (docs/guides/infrastructure/clouds.md) and import again",
+    TT_AUTO_FREE char *reason = tt_xasprintf("no Provider lists %.*s: add one (docs/guides/infrastructure/clouds.md) and import again",
                                           TT_STR_ARG(resource->type));
-    return leave_out(import, resource, why);
+    return skip_resource(import, resource, reason);
 }
 
 /* Returns the Stack resource names of the resource's import Secret and imported dependencies. */
-static yyjson_mut_val *find_needs(const struct import *import,
+static yyjson_mut_val *find_dependencies(const struct import *import,
                                   const struct ctl_tf_resource *resource)
 {
     yyjson_mut_val *needs = yyjson_mut_arr(import->doc), *secret;
@@ -362,7 +362,7 @@ static yyjson_mut_val *find_needs(const struct import *import,
         for (size_t j = 0; j < import->state.count; j++) {
             const struct ctl_tf_resource *other = &import->state.resources[j];
             if (import->objects[j] && other != resource &&
-                tt_str_eq(other->whole, tt_json_str_of(address)) &&
+                tt_str_eq(other->base_address, tt_json_str_of(address)) &&
                 !yyjson_mut_arr_add_strncpy(import->doc, needs, other->label.ptr,
                                             other->label.len)) {
                 return NULL;
@@ -372,16 +372,16 @@ static yyjson_mut_val *find_needs(const struct import *import,
     return needs;
 }
 
-static int make_parts(struct import *import, struct tt_err *err)
+static int convert_resources(struct import *import, struct tt_err *err)
 {
     const struct ctl_tf_state *state = &import->state;
     import->doc = tt_json_new(import->arena);
-    import->parts = yyjson_mut_arr(import->doc);
+    import->resources = yyjson_mut_arr(import->doc);
     import->objects = tt_arena_alloc(import->arena, (state->count + 1) * sizeof *import->objects);
-    int r = import->parts && import->objects ? TT_OK : no_memory(err);
+    int r = import->resources && import->objects ? TT_OK : fail_too_large(err);
     for (size_t i = 0; r == TT_OK && i < state->count; i++) {
         import->objects[i] = NULL;
-        r = decide(import, &state->resources[i], &import->objects[i], err);
+        r = convert_resource(import, &state->resources[i], &import->objects[i], err);
         r = r ? TT_WRAP(err, r, "%.*s", TT_STR_ARG(state->resources[i].address)) : r;
     }
     for (size_t i = 0; r == TT_OK && i < state->count; i++) {
@@ -390,11 +390,11 @@ static int make_parts(struct import *import, struct tt_err *err)
         if (!import->objects[i]) {
             continue;
         }
-        yyjson_mut_val *needs = find_needs(import, resource);
+        yyjson_mut_val *needs = find_dependencies(import, resource);
         import->adopted_count++;
-        r = needs && add_part(import, resource->label, import->objects[i], is_object, needs)
+        r = needs && add_resource(import, resource->label, import->objects[i], is_object, needs)
                 ? TT_OK
-                : no_memory(err);
+                : fail_too_large(err);
     }
     return r;
 }
@@ -409,7 +409,7 @@ static int write_stack(struct import *import, struct tt_err *err)
     name = import->name ? tt_str_c(import->name) : name;
     yyjson_mut_val *stack = TT_JSON_BUILD(
         import->doc, "{apiVersion: %, kind: %, metadata: {name: %}, spec: {resources: %}}",
-        TT_IN("infra.tutti.dev/v1"), TT_IN("Stack"), TT_IN(name), TT_IN(import->parts));
+        TT_IN("infra.tutti.dev/v1"), TT_IN("Stack"), TT_IN(name), TT_IN(import->resources));
     yyjson_doc *doc = stack ? yyjson_mut_val_imut_copy(stack, NULL) : NULL;
     tt_buf_init(&text, STATE_SIZE_MAX);
     if (doc) {
@@ -417,7 +417,7 @@ static int write_stack(struct import *import, struct tt_err *err)
     }
     yyjson_doc_free(doc);
     if (!doc || !tt_buf_ok(&text)) {
-        return no_memory(err);
+        return fail_too_large(err);
     }
     if (import->out) {
         return tt_file_write_atomic(import->out, tt_buf_view(&text), FILE_MODE, err);
@@ -427,13 +427,13 @@ static int write_stack(struct import *import, struct tt_err *err)
 }
 
 /* Prints what was imported, what was skipped, and the next steps. */
-static void tell(const struct import *import)
+static void print_report(const struct import *import)
 {
     const char *file = import->out ? import->out : "FILE";
-    size_t left_out = import->state.count - import->adopted_count;
+    size_t skipped = import->state.count - import->adopted_count;
     (void)fprintf(stderr, "%zu of %zu resources can be imported", import->adopted_count,
                   import->state.count);
-    (void)fprintf(stderr, left_out > 0 ? "; skipped:\n%.*s" : ".\n%.*s",
+    (void)fprintf(stderr, skipped > 0 ? "; skipped:\n%.*s" : ".\n%.*s",
                   TT_STR_ARG(tt_buf_view(&import->report)));
     if (import->state.data_count + import->state.output_count > 0) {
         (void)fprintf(stderr,
@@ -470,10 +470,10 @@ static int import_state(struct import *import, struct tt_err *err)
         r = ctl_get(import->session, TT_STR("/apis/infra.tutti.dev/v1/providers"),
                     &import->providers, err);
     }
-    r = r ? r : make_parts(import, err);
+    r = r ? r : convert_resources(import, err);
     r = r || import->adopted_count == 0 ? r : write_stack(import, err);
     if (r == TT_OK) {
-        tell(import);
+        print_report(import);
     }
     return r;
 }
@@ -488,8 +488,8 @@ static int run_import(const struct ctl_args *args, struct tt_err *err)
     tt_buf_init(&import->report, STATE_SIZE_MAX);
     int r = import_state(import, err);
     tt_buf_fini(&import->report);
-    ctl_answer_fini(&import->definition);
-    ctl_answer_fini(&import->providers);
+    ctl_response_fini(&import->definition);
+    ctl_response_fini(&import->providers);
     ctl_resources_free(import->kinds);
     tt_arena_free(import->arena);
     return r;

@@ -42,13 +42,13 @@ static int plan(struct planning *planning, struct tt_err *err)
 {
     struct ctl_manifest manifest;
     struct ctl_session *session = planning->session;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     const struct ctl_plan_request request = {.manifest = &manifest};
     ctl_manifest_init(&manifest);
     int r =
         ctl_manifest_read(&manifest, &planning->sources.files, planning->sources.recursive, err);
-    r = r == TT_OK ? ctl_plan_ask(session, &request, &answer, err) : r;
-    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL;
+    r = r == TT_OK ? ctl_plan_fetch(session, &request, &response, err) : r;
+    yyjson_val *root = r == TT_OK ? yyjson_doc_get_root(response.doc) : NULL;
     if (r == TT_OK && planning->out != NULL) {
         r = ctl_plan_save(planning->out, &planning->sources, &manifest, root, err);
     }
@@ -106,11 +106,11 @@ static int show_drift(const struct planning *planning, yyjson_val *plan,
 }
 
 /* Warns that the result may be incomplete because of missing permissions. */
-static void tell_unread(const struct ctl_drift *drift)
+static void warn_unchecked(const struct ctl_drift *drift)
 {
-    if (drift->places.len > 0) {
+    if (drift->namespaces.len > 0) {
         (void)fprintf(stderr, "checked only these namespaces (no permission to list in all): %.*s\n",
-                      TT_STR_ARG(tt_buf_view(&drift->places)));
+                      TT_STR_ARG(tt_buf_view(&drift->namespaces)));
     }
     if (drift->unread.len > 0) {
         (void)fprintf(stderr, "not checked (no permission to list): %.*s\n",
@@ -124,16 +124,16 @@ static int find_drift(struct planning *planning, struct tt_str stack, struct tt_
 {
     struct ctl_session *session = planning->session;
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     struct ctl_drift drift = {.arena = arena, .doc = tt_json_new(arena)};
     int found = ctl_drift_find(session, stack, &drift, err);
     const struct ctl_plan_request request = {.stacks = drift.stacks,
                                              .stack_count = drift.stack_count};
     struct tt_err cause;
     tt_err_init(&cause);
-    int planned = ctl_plan_ask(session, &request, &answer, &cause);
-    int r = show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(answer.doc) : NULL, &drift);
-    tell_unread(&drift);
+    int planned = ctl_plan_fetch(session, &request, &response, &cause);
+    int r = show_drift(planning, planned == TT_OK ? yyjson_doc_get_root(response.doc) : NULL, &drift);
+    warn_unchecked(&drift);
     ctl_drift_fini(&drift);
     if (planned == TT_EFORBIDDEN && stack.len == 0) {
         (void)fprintf(stderr, "Stacks were not checked: %s\n", tt_err_cause(&cause));

@@ -14,40 +14,40 @@ enum {
 };
 #define GROUP "/apis/infra.tutti.dev/v1/namespaces/"
 
-struct undoing {
-    uint64_t wanted;             /* --to-revision; 0: the previous generation */
+struct rollback {
+    uint64_t to_generation;             /* --to-revision; 0: the previous generation */
     struct tt_str name;          /* Stack name */
     struct ctl_session *session; /* borrowed */
-    struct ctl_answer stack;     /* owned; the current Stack */
-    struct ctl_answer revisions; /* owned; all revisions in the namespace */
+    struct ctl_response stack;     /* owned; the current Stack */
+    struct ctl_response revisions; /* owned; all revisions in the namespace */
 };
 
-static int get(struct undoing *undoing, const char *what, struct tt_str name,
-               struct ctl_answer *ret, struct tt_err *err)
+static int get(struct rollback *rollback, const char *plural, struct tt_str name,
+               struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, PATH_SIZE_MAX);
-    tt_buf_printf(&path, GROUP "%.*s/%s%s%.*s", TT_STR_ARG(ctl_session_namespace(undoing->session)),
-                  what, name.len > 0 ? "/" : "", TT_STR_ARG(name));
-    return ctl_get(undoing->session, tt_buf_view(&path), ret, err);
+    tt_buf_printf(&path, GROUP "%.*s/%s%s%.*s", TT_STR_ARG(ctl_session_namespace(rollback->session)),
+                  plural, name.len > 0 ? "/" : "", TT_STR_ARG(name));
+    return ctl_get(rollback->session, tt_buf_view(&path), ret, err);
 }
 
 /* Returns the requested revision or, by default, the newest earlier one whose spec differs from the
  * current spec. Returns NULL if there is none. */
-static yyjson_val *choose(const struct undoing *undoing)
+static yyjson_val *choose_revision(const struct rollback *rollback)
 {
-    yyjson_val *stack = yyjson_doc_get_root(undoing->stack.doc), *best = NULL, *item;
-    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(undoing->revisions.doc), "items");
-    int64_t now = tt_json_get_i64(stack, "metadata.generation", 0), newest = 0;
+    yyjson_val *stack = yyjson_doc_get_root(rollback->stack.doc), *best = NULL, *item;
+    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(rollback->revisions.doc), "items");
+    int64_t current = tt_json_get_i64(stack, "metadata.generation", 0), newest = 0;
     size_t i, n;
     yyjson_arr_foreach(items, i, n, item)
     {
         int64_t generation = tt_json_get_i64(item, "generation", 0);
-        bool is_ours = tt_str_eq(tt_json_get_str(item, "stack"), undoing->name);
-        bool is_other = generation < now &&
+        bool is_same_stack = tt_str_eq(tt_json_get_str(item, "stack"), rollback->name);
+        bool is_earlier = generation < current &&
                         !yyjson_equals(yyjson_obj_get(item, "spec"), yyjson_obj_get(stack, "spec"));
-        bool fits = undoing->wanted > 0 ? generation == (int64_t)undoing->wanted : is_other;
-        if (is_ours && fits && generation > newest) {
+        bool matches = rollback->to_generation > 0 ? generation == (int64_t)rollback->to_generation : is_earlier;
+        if (is_same_stack && matches && generation > newest) {
             best = item;
             newest = generation;
         }
@@ -55,14 +55,14 @@ static yyjson_val *choose(const struct undoing *undoing)
     return best;
 }
 
-static int put(struct undoing *undoing, yyjson_val *revision, struct tt_err *err)
+static int restore_spec(struct rollback *rollback, yyjson_val *revision, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     TT_AUTO_BUF struct tt_buf path = {0};
     TT_AUTO_BUF struct tt_buf body = {0};
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_mutable(arena, yyjson_doc_get_root(undoing->stack.doc), &doc, err);
+    int r = tt_json_mutable(arena, yyjson_doc_get_root(rollback->stack.doc), &doc, err);
     if (r != TT_OK) {
         return r;
     }
@@ -75,28 +75,28 @@ static int put(struct undoing *undoing, yyjson_val *revision, struct tt_err *err
     }
     tt_json_mut_write(&body, root);
     tt_buf_printf(&path, GROUP "%.*s/stacks/%.*s",
-                  TT_STR_ARG(ctl_session_namespace(undoing->session)), TT_STR_ARG(undoing->name));
+                  TT_STR_ARG(ctl_session_namespace(rollback->session)), TT_STR_ARG(rollback->name));
     const struct ctl_request request = {
         .method = "PUT", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    return ctl_ask(undoing->session, &request, &answer, err);
+    return ctl_send_json(rollback->session, &request, &response, err);
 }
 
-static int undo(struct undoing *undoing, struct tt_err *err)
+static int roll_back(struct rollback *rollback, struct tt_err *err)
 {
-    int r = get(undoing, "stacks", undoing->name, &undoing->stack, err);
-    r = r == TT_OK ? get(undoing, "stackrevisions", TT_STR(""), &undoing->revisions, err) : r;
+    int r = get(rollback, "stacks", rollback->name, &rollback->stack, err);
+    r = r == TT_OK ? get(rollback, "stackrevisions", TT_STR(""), &rollback->revisions, err) : r;
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *revision = choose(undoing);
+    yyjson_val *revision = choose_revision(rollback);
     if (revision == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND,
                        "%.*s has no matching ready revision; run \"tuttictl get stackrevisions\"",
-                       TT_STR_ARG(undoing->name));
+                       TT_STR_ARG(rollback->name));
     }
-    r = put(undoing, revision, err);
+    r = restore_spec(rollback, revision, err);
     if (r == TT_OK) {
-        ctl_print("stack/%.*s rolled back to generation %lld\n", TT_STR_ARG(undoing->name),
+        ctl_print("stack/%.*s rolled back to generation %lld\n", TT_STR_ARG(rollback->name),
                   (long long)tt_json_get_i64(revision, "generation", 0));
     }
     return r;
@@ -104,17 +104,17 @@ static int undo(struct undoing *undoing, struct tt_err *err)
 
 static int run_rollback(const struct ctl_args *args, struct tt_err *err)
 {
-    struct undoing *undoing = args->state;
-    undoing->session = args->session;
-    undoing->name = tt_str_c(args->words[0]);
-    int r = undo(undoing, err);
-    ctl_answer_fini(&undoing->revisions);
-    ctl_answer_fini(&undoing->stack);
+    struct rollback *rollback = args->state;
+    rollback->session = args->session;
+    rollback->name = tt_str_c(args->words[0]);
+    int r = roll_back(rollback, err);
+    ctl_response_fini(&rollback->revisions);
+    ctl_response_fini(&rollback->stack);
     return r;
 }
 
 static const struct ctl_option rollback_options[] = {
-    CTL_OPTION(struct undoing, wanted, "to-revision", 0, "GENERATION",
+    CTL_OPTION(struct rollback, to_generation, "to-revision", 0, "GENERATION",
                "Generation of the revision to restore (default: the previous one)"),
     CTL_OPTION_ALIAS("to", 0, "to-revision"),
     {.name = NULL},
@@ -134,7 +134,7 @@ const struct ctl_command ctl_rollback_commands[] = {
             "  tuttictl rollback shop\n"
             "  tuttictl rollback shop --to-revision 4",
         .options = rollback_options,
-        .state = CTL_ZERO_STATE(struct undoing),
+        .state = CTL_ZERO_STATE(struct rollback),
         .args_min = 1,
         .args_max = 1,
         .needs_session = true,

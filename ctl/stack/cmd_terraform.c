@@ -10,7 +10,7 @@
 #include "ctl/common/session.h"
 #include "lib/json/json.h"
 
-enum { PATH_SIZE_MAX = 1024, TEXT_SIZE_MAX = 256 << 10, SOON_S = 2 };
+enum { PATH_SIZE_MAX = 1024, TEXT_SIZE_MAX = 256 << 10, PROBE_TIMEOUT_S = 2 };
 #define OBJECTS "/apis/infra.tutti.dev/v1/namespaces/"
 #define BACKEND "/tutti/v1/terraform/state/"
 
@@ -38,12 +38,12 @@ static void write_setting(struct tt_buf *out, const char *name, struct tt_str va
     tt_buf_c(out, "'\n");
 }
 
-static int ask_server(const struct ctl_common *common, struct tt_str address, struct tt_err *err)
+static int probe_server(const struct ctl_common *common, struct tt_str address, struct tt_err *err)
 {
     TT_AUTO(ctl_session) session = NULL;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     int r = ctl_session_open_at(common, address, &session, err);
-    return r ? r : ctl_get(session, TT_STR("/version"), &answer, err);
+    return r ? r : ctl_get(session, TT_STR("/version"), &response, err);
 }
 
 /* Finds the first server that responds, trying each with a short timeout and then with the full
@@ -54,7 +54,7 @@ static int find_server(const struct terraform *terraform, const struct tt_kubeco
     struct ctl_common common = terraform->common;
     uint32_t count = config->endpoint_count;
     int r = TT_OK;
-    common.timeout_s = SOON_S;
+    common.timeout_s = PROBE_TIMEOUT_S;
     for (uint32_t i = 0; i < 2 * count; i++) {
         const struct tt_endpoint *endpoint = &config->endpoint[i % count];
         bool is_v6 = strchr(endpoint->host, ':') != NULL;
@@ -65,7 +65,7 @@ static int find_server(const struct terraform *terraform, const struct tt_kubeco
         tt_buf_printf(address, "%s%s%s:%u", is_v6 ? "[" : "", endpoint->host, is_v6 ? "]" : "",
                       endpoint->port);
         tt_err_init(err);
-        r = ask_server(&common, tt_buf_view(address), err);
+        r = probe_server(&common, tt_buf_view(address), err);
         if (r == TT_OK) {
             return TT_OK;
         }
@@ -128,8 +128,8 @@ static int object_path(const struct terraform *terraform, const char *kind, cons
 /* Releases the lock that was read, and never one that was acquired since. */
 static int unlock(struct terraform *terraform, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer state = {0};
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response state = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path = {0};
     TT_AUTO_BUF struct tt_buf lock_path = {0};
     TT_AUTO_BUF struct tt_buf body = {0};
@@ -160,7 +160,7 @@ static int unlock(struct terraform *terraform, struct tt_err *err)
     tt_json_object_end(&w);
     const struct ctl_request request = {
         .method = "DELETE", .path = tt_buf_view(&lock_path), .body = tt_buf_view(&body)};
-    r = ctl_ask(terraform->session, &request, &answer, err);
+    r = ctl_send_json(terraform->session, &request, &response, err);
     if (r == TT_OK) {
         ctl_print("%s: released the lock held by %.*s\n", terraform->name, TT_STR_ARG(who));
     }
@@ -173,15 +173,15 @@ static int pull(struct terraform *terraform, struct tt_err *err)
 {
     const char *kind = terraform->revision ? "terraformstaterevisions" : "terraformstates";
     const char *name = terraform->revision ? terraform->revision : terraform->name;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path = {0};
     if (object_path(terraform, kind, name, "/content", &path)) {
         return TT_FAIL(err, TT_EBADREQUEST, "the name is too long");
     }
     const struct ctl_request request = {.method = "GET", .path = tt_buf_view(&path)};
-    int r = ctl_send(terraform->session, &request, &answer, err);
+    int r = ctl_send(terraform->session, &request, &response, err);
     if (r == TT_OK) {
-        (void)fwrite(answer.body.ptr, 1, answer.body.len, stdout); /* main checks for write errors */
+        (void)fwrite(response.body.ptr, 1, response.body.len, stdout); /* main checks for write errors */
     }
     return r;
 }

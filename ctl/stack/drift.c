@@ -12,22 +12,22 @@
 #include "lib/json/build.h"
 #include "model/patch/three_way.h"
 
-enum { OBJECTS_MAX = 1 << 20, DEPTH_MAX = 16, PLACES_MAX = 64, NAMES_SIZE_MAX = 64 << 10 };
+enum { OBJECTS_MAX = 1 << 20, DEPTH_MAX = 16, NAMESPACES_MAX = 64, NAMES_SIZE_MAX = 64 << 10 };
 
 struct seen {
     struct seen *next;    /* the previously added node */
     struct tt_str owner;  /* UID of its controller; may be empty */
     struct tt_str stack;  /* "NAMESPACE/NAME" of its Stack; may be empty */
-    yyjson_mut_val *line; /* its entry in ctl_drift.list; NULL: no drift */
+    yyjson_mut_val *entry; /* its entry in ctl_drift.list; NULL: no drift */
 };
 struct search {
     struct ctl_session *session;         /* borrowed */
     struct ctl_drift *drift;             /* borrowed */
     struct tt_str stack;                 /* the requested Stack; empty: all */
-    struct tt_str places[PLACES_MAX];    /* in the arena; the Stack's own and those it names */
-    size_t place_count;                  /* 0 until they have been determined */
+    struct tt_str namespaces[NAMESPACES_MAX];    /* in the arena; the Stack's own and those it names */
+    size_t namespace_count;                  /* 0 until they have been determined */
     struct tt_map *known;                /* owned; by UID, and Stacks by "NAMESPACE/NAME" */
-    struct seen *seen;                   /* list head; all nodes are in the arena */
+    struct seen *nodes;                   /* list head; all nodes are in the arena */
     const struct ctl_resource *resource; /* borrowed; the type being listed */
 };
 
@@ -36,7 +36,7 @@ static int too_large(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "too many objects: check one Stack at a time");
 }
 
-static struct tt_str keep(struct search *search, struct tt_str text)
+static struct tt_str copy_text(struct search *search, struct tt_str text)
 {
     char *copy = tt_arena_strndup(search->drift->arena, text.len > 0 ? text.ptr : "", text.len);
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
@@ -54,7 +54,7 @@ static struct tt_str controller_of(yyjson_val *object)
     return TT_STR("");
 }
 
-static yyjson_mut_val *line_of(const struct search *search, yyjson_val *object)
+static yyjson_mut_val *entry_of(const struct search *search, yyjson_val *object)
 {
     const struct ctl_resource *resource = search->resource;
     yyjson_val *drift = tt_json_get(object, "status.drift");
@@ -74,52 +74,52 @@ static yyjson_mut_val *line_of(const struct search *search, yyjson_val *object)
 }
 
 /* Also indexes a Stack by its name, which is how its objects refer to it. */
-static int note_stack(struct search *search, yyjson_val *object, struct seen *seen,
+static int index_stack(struct search *search, yyjson_val *object, struct seen *node,
                       struct tt_err *err)
 {
     struct ctl_drift *drift = search->drift;
-    struct tt_str name = keep(search, tt_json_get_str(object, "metadata.name"));
-    bool is_asked = search->stack.len == 0; /* otherwise only the requested Stack is planned */
+    struct tt_str name = copy_text(search, tt_json_get_str(object, "metadata.name"));
+    bool is_included = search->stack.len == 0; /* otherwise only the requested Stack is planned */
     char *key = tt_arena_printf(drift->arena, "%.*s/%.*s",
                                 TT_STR_ARG(tt_json_get_str(object, "metadata.namespace")),
                                 TT_STR_ARG(name));
-    if (key == NULL || (is_asked && drift->stack_count == CTL_DRIFT_STACKS_MAX)) {
+    if (key == NULL || (is_included && drift->stack_count == CTL_DRIFT_STACKS_MAX)) {
         return too_large(err);
     }
-    if (is_asked) {
+    if (is_included) {
         drift->stacks[drift->stack_count++] = name;
     }
-    return tt_map_set(search->known, tt_str_c(key), seen, err);
+    return tt_map_set(search->known, tt_str_c(key), node, err);
 }
 
-static int see(struct search *search, yyjson_val *object, struct tt_err *err)
+static int add_object(struct search *search, yyjson_val *object, struct tt_err *err)
 {
-    struct seen *seen = tt_arena_alloc(search->drift->arena, sizeof *seen);
-    yyjson_val *marks = tt_json_get(object, "metadata.annotations");
-    if (seen == NULL) {
+    struct seen *node = tt_arena_alloc(search->drift->arena, sizeof *node);
+    yyjson_val *annotations = tt_json_get(object, "metadata.annotations");
+    if (node == NULL) {
         return too_large(err);
     }
-    *seen =
-        (struct seen){.next = search->seen,
-                      .owner = keep(search, controller_of(object)),
-                      .stack = keep(search, tt_json_str_of(yyjson_obj_get(marks, TT_STACK_MARK)))};
-    search->seen = seen;
+    *node =
+        (struct seen){.next = search->nodes,
+                      .owner = copy_text(search, controller_of(object)),
+                      .stack = copy_text(search, tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION)))};
+    search->nodes = node;
     if (tt_json_get(object, "status.drift") != NULL) {
-        seen->line = line_of(search, object);
+        node->entry = entry_of(search, object);
     }
-    int r = tt_map_set(search->known, tt_json_get_str(object, "metadata.uid"), seen, err);
+    int r = tt_map_set(search->known, tt_json_get_str(object, "metadata.uid"), node, err);
     return r == TT_OK && tt_str_eq_c(search->resource->kind, "Stack")
-               ? note_stack(search, object, seen, err)
+               ? index_stack(search, object, node, err)
                : r;
 }
 
-static int see_page(void *ctx, yyjson_val *root, struct tt_err *err)
+static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
 {
     yyjson_arr_iter iter = yyjson_arr_iter_with(yyjson_obj_get(root, "items"));
     yyjson_val *item;
     int r = TT_OK;
     while (r == TT_OK && (item = yyjson_arr_iter_next(&iter)) != NULL) {
-        r = see(ctx, item, err);
+        r = add_object(ctx, item, err);
     }
     return r;
 }
@@ -132,7 +132,7 @@ static int list_in(struct search *search, struct tt_str ns, struct tt_err *err)
     ctl_resource_path(search->resource, ns, TT_STR(""), &path);
     tt_buf_char(&path, '?');
     const struct ctl_listing listing = {
-        .path = tt_buf_view(&path), .page = see_page, .ctx = search};
+        .path = tt_buf_view(&path), .page = add_page, .ctx = search};
     return ctl_list_pages(search->session, &listing, err);
 }
 
@@ -142,23 +142,23 @@ static void add_name(struct tt_buf *names, struct tt_str name)
     (void)ctl_write_printable(names, name);
 }
 
-static void add_place(struct search *search, struct tt_str ns)
+static void add_namespace(struct search *search, struct tt_str ns)
 {
-    bool is_known = ns.len == 0 || search->place_count == PLACES_MAX;
-    for (size_t i = 0; !is_known && i < search->place_count; i++) {
-        is_known = tt_str_eq(search->places[i], ns);
+    bool is_known = ns.len == 0 || search->namespace_count == NAMESPACES_MAX;
+    for (size_t i = 0; !is_known && i < search->namespace_count; i++) {
+        is_known = tt_str_eq(search->namespaces[i], ns);
     }
     if (!is_known) {
-        search->places[search->place_count++] = keep(search, ns);
-        add_name(&search->drift->places, ns);
+        search->namespaces[search->namespace_count++] = copy_text(search, ns);
+        add_name(&search->drift->namespaces, ns);
     }
 }
 
 /* Collects the namespaces that the Stack names. The session's namespace is always included, because
  * the user may not be allowed to read the Stack. */
-static void find_places(struct search *search)
+static void find_namespaces(struct search *search)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf path;
     struct tt_err ignored;
     struct tt_str own = ctl_session_namespace(search->session);
@@ -168,29 +168,29 @@ static void find_places(struct search *search)
     tt_uri_encode(&path, own);
     tt_buf_c(&path, "/stacks/");
     tt_uri_encode(&path, search->stack);
-    add_place(search, own);
-    if (ctl_get(search->session, tt_buf_view(&path), &answer, &ignored) != TT_OK) {
+    add_namespace(search, own);
+    if (ctl_get(search->session, tt_buf_view(&path), &response, &ignored) != TT_OK) {
         return;
     }
     yyjson_arr_iter iter =
-        yyjson_arr_iter_with(tt_json_get(yyjson_doc_get_root(answer.doc), "spec.resources"));
+        yyjson_arr_iter_with(tt_json_get(yyjson_doc_get_root(response.doc), "spec.resources"));
     yyjson_val *item;
     while ((item = yyjson_arr_iter_next(&iter)) != NULL) {
-        add_place(search, tt_json_get_str(item, "object.metadata.namespace"));
+        add_namespace(search, tt_json_get_str(item, "object.metadata.namespace"));
     }
 }
 
 /* Lists namespace by namespace, for a user who may not list all. Returns TT_EFORBIDDEN if any of
  * them is forbidden. */
-static int list_places(struct search *search, struct tt_err *err)
+static int list_namespaces(struct search *search, struct tt_err *err)
 {
     bool is_forbidden = false;
     int r = TT_OK;
-    if (search->place_count == 0) {
-        find_places(search);
+    if (search->namespace_count == 0) {
+        find_namespaces(search);
     }
-    for (size_t i = 0; r == TT_OK && i < search->place_count; i++) {
-        r = list_in(search, search->places[i], err);
+    for (size_t i = 0; r == TT_OK && i < search->namespace_count; i++) {
+        r = list_in(search, search->namespaces[i], err);
         is_forbidden |= r == TT_EFORBIDDEN;
         r = r == TT_EFORBIDDEN ? TT_OK : r;
     }
@@ -205,7 +205,7 @@ static int list(struct search *search, struct tt_err *err)
     int r =
         list_in(search, is_everywhere ? TT_STR("") : ctl_session_namespace(search->session), err);
     if (r == TT_EFORBIDDEN && search->resource->namespaced && search->stack.len > 0) {
-        r = list_places(search, err);
+        r = list_namespaces(search, err);
     }
     if (r == TT_EFORBIDDEN && (search->resource->namespaced || search->stack.len > 0)) {
         add_name(&search->drift->unread, search->resource->plural);
@@ -214,17 +214,17 @@ static int list(struct search *search, struct tt_err *err)
 }
 
 /* Reports whether the node belongs, directly or indirectly, to `stack` ("NAMESPACE/NAME"). */
-static bool is_within(const struct search *search, const struct seen *seen, struct tt_str stack,
+static bool is_within(const struct search *search, const struct seen *node, struct tt_str stack,
                       int depth)
 {
-    if (seen == NULL || depth == DEPTH_MAX) {
+    if (node == NULL || depth == DEPTH_MAX) {
         return false;
     }
-    return tt_str_eq(seen->stack, stack) ||
-           (seen->owner.len > 0 &&
-            is_within(search, tt_map_get(search->known, seen->owner), stack, depth + 1)) ||
-           (seen->stack.len > 0 &&
-            is_within(search, tt_map_get(search->known, seen->stack), stack, depth + 1));
+    return tt_str_eq(node->stack, stack) ||
+           (node->owner.len > 0 &&
+            is_within(search, tt_map_get(search->known, node->owner), stack, depth + 1)) ||
+           (node->stack.len > 0 &&
+            is_within(search, tt_map_get(search->known, node->stack), stack, depth + 1));
 }
 
 int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_drift *drift,
@@ -233,10 +233,10 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
     struct search search = {
         .session = session, .drift = drift, .stack = stack, .known = tt_map_new(OBJECTS_MAX, NULL)};
     TT_AUTO(ctl_resources) resources = NULL;
-    TT_AUTO_FREE char *wanted =
+    TT_AUTO_FREE char *stack_key =
         tt_xasprintf("%.*s/%.*s", TT_STR_ARG(ctl_session_namespace(session)), TT_STR_ARG(stack));
     tt_buf_init(&drift->unread, NAMES_SIZE_MAX);
-    tt_buf_init(&drift->places, NAMES_SIZE_MAX);
+    tt_buf_init(&drift->namespaces, NAMES_SIZE_MAX);
     int r = ctl_resources_load(session, &resources, err);
     drift->list = yyjson_mut_arr(drift->doc);
     drift->stacks = tt_arena_alloc(drift->arena, CTL_DRIFT_STACKS_MAX * sizeof drift->stacks[0]);
@@ -253,10 +253,10 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
             *err = cause;
         }
     }
-    for (const struct seen *seen = search.seen; seen != NULL; seen = seen->next) {
-        if (seen->line != NULL &&
-            (stack.len == 0 || is_within(&search, seen, tt_str_c(wanted), 0))) {
-            (void)yyjson_mut_arr_append(drift->list, seen->line); /* cannot fail: same document */
+    for (const struct seen *node = search.nodes; node != NULL; node = node->next) {
+        if (node->entry != NULL &&
+            (stack.len == 0 || is_within(&search, node, tt_str_c(stack_key), 0))) {
+            (void)yyjson_mut_arr_append(drift->list, node->entry); /* cannot fail: same document */
         }
     }
     if (stack.len > 0 && drift->stacks != NULL) {
@@ -270,16 +270,16 @@ int ctl_drift_find(struct ctl_session *session, struct tt_str stack, struct ctl_
 void ctl_drift_fini(struct ctl_drift *drift)
 {
     tt_buf_fini(&drift->unread);
-    tt_buf_fini(&drift->places);
+    tt_buf_fini(&drift->namespaces);
 }
 
 /* ---- output ---- */
 
-static void show_text(yyjson_mut_val *value, const char *member, const char *without,
+static void show_text(yyjson_mut_val *value, const char *member, const char *fallback,
                       struct tt_buf *text)
 {
-    struct tt_str said = tt_json_mut_get_str(value, member);
-    (void)ctl_write_printable(text, said.len > 0 ? said : tt_str_c(without));
+    struct tt_str str = tt_json_mut_get_str(value, member);
+    (void)ctl_write_printable(text, str.len > 0 ? str : tt_str_c(fallback));
 }
 
 static void show_object(yyjson_mut_val *object, struct tt_buf *text)

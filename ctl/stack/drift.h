@@ -18,7 +18,7 @@ struct ctl_drift {
     struct tt_str *stacks; /* in the arena; the requested Stack, or all in the namespace */
     size_t stack_count;
     struct tt_buf unread;  /* owned; kinds that the user may not list: "servers, stacks" */
-    struct tt_buf places;  /* owned; namespaces searched if listing all is forbidden: "shop, db" */
+    struct tt_buf namespaces;  /* owned; namespaces searched if listing all is forbidden: "shop, db" */
 };
 void ctl_drift_fini(struct ctl_drift *drift);
 /* Finds drift in the session's namespace and among cluster-scoped objects. If `stack` is not "",

@@ -7,8 +7,8 @@
 enum { BODY_SIZE_MAX = 8 << 20, VALUE_SHOWN_MAX = 200 };
 #define PATH "/tutti/v1/plan"
 
-int ctl_plan_ask(struct ctl_session *session, const struct ctl_plan_request *request,
-                 struct ctl_answer *ret, struct tt_err *err)
+int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *request,
+                 struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
@@ -39,7 +39,7 @@ int ctl_plan_ask(struct ctl_session *session, const struct ctl_plan_request *req
     }
     const struct ctl_request post = {
         .method = "POST", .path = TT_STR(PATH), .body = tt_buf_view(&body)};
-    return ctl_ask(session, &post, ret, err);
+    return ctl_send_json(session, &post, ret, err);
 }
 
 /* ---- output ---- */
@@ -49,7 +49,7 @@ static const struct {
     const char *action; /* name in the server's response */
     const char *mark;   /* symbol before each change */
     const char *count;  /* text after the count */
-    bool is_loss;       /* repeated in the list of destroyed objects */
+    bool is_destructive;       /* repeated in the list of destroyed objects */
 } actions[] = {
     {"create", "+", "to add", false},    {"update", "~", "to change", false},
     {"replace", "-/+", "to replace", true}, {"delete", "-", "to destroy", true},
@@ -157,7 +157,7 @@ static void show_field(yyjson_val *field, struct tt_buf *text)
 
 static void show_change(yyjson_val *change, struct tt_buf *text)
 {
-    struct tt_str why = tt_json_get_str(change, "why");
+    struct tt_str reason = tt_json_get_str(change, "why");
     struct tt_str resource = tt_json_get_str(change, "resource");
     struct tt_str successor = tt_json_get_str(change, "successor"); /* created before the old object is destroyed */
     int64_t more = tt_json_get_i64(change, "moreFields", 0);
@@ -174,9 +174,9 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
         tt_buf_c(text, " → ");
         (void)ctl_write_printable(text, successor);
     }
-    if (why.len > 0) {
+    if (reason.len > 0) {
         tt_buf_c(text, strcmp(actions[action].action, "replace") == 0 ? ", replacement forced by " : ": ");
-        (void)ctl_write_printable(text, why);
+        (void)ctl_write_printable(text, reason);
     }
     tt_buf_char(text, '\n');
     yyjson_arr_foreach(yyjson_obj_get(change, "fields"), i, n, field)
@@ -188,14 +188,14 @@ static void show_change(yyjson_val *change, struct tt_buf *text)
     }
 }
 
-static void show_losses(yyjson_val *plan, struct tt_buf *text)
+static void show_destroyed(yyjson_val *plan, struct tt_buf *text)
 {
     yyjson_val *change;
     size_t i, n;
     bool is_first = true;
     yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, change)
     {
-        if (actions[action_of(change)].is_loss) {
+        if (actions[action_of(change)].is_destructive) {
             tt_buf_c(text, is_first ? "\nThe following objects will be destroyed:\n" : "");
             tt_buf_c(text, "  ");
             show_object(change, text);
@@ -213,16 +213,16 @@ void ctl_plan_show(yyjson_val *plan, struct tt_buf *text)
     show_counts(plan, text);
     yyjson_arr_foreach(yyjson_obj_get(plan, "changes"), i, n, change)
     {
-        struct tt_str of = tt_json_get_str(change, "stack");
-        if (!tt_str_eq(of, stack) && of.len > 0) {
+        struct tt_str owner = tt_json_get_str(change, "stack");
+        if (!tt_str_eq(owner, stack) && owner.len > 0) {
             tt_buf_c(text, "\nStack ");
-            (void)ctl_write_printable(text, of);
+            (void)ctl_write_printable(text, owner);
             tt_buf_c(text, "\n");
         } else if (i == 0) {
             tt_buf_char(text, '\n');
         }
-        stack = of;
+        stack = owner;
         show_change(change, text);
     }
-    show_losses(plan, text);
+    show_destroyed(plan, text);
 }

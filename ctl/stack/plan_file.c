@@ -176,7 +176,7 @@ static yyjson_val *find(yyjson_val *changes, yyjson_val *like, size_t from)
     return before;
 }
 
-static void tell(struct tt_buf *text, yyjson_val *change, const char *what)
+static void add_difference(struct tt_buf *text, yyjson_val *change, const char *what)
 {
     tt_buf_printf(text, "%s%.*s %.*s %s", text->len > 0 ? "; " : "",
                   TT_STR_ARG(tt_json_get_str(change, "kind")),
@@ -199,34 +199,34 @@ static size_t compare(yyjson_val *saved, int64_t object, yyjson_val *now, struct
         if (!belongs_to(change, object)) {
             continue;
         }
-        yyjson_val *is = find(now, change, i);
-        if (is == NULL || !is_same_change(change, is)) {
-            tell(text, change, is == NULL ? "no longer needs a change" : "has changed");
+        yyjson_val *current = find(now, change, i);
+        if (current == NULL || !is_same_change(change, current)) {
+            add_difference(text, change, current == NULL ? "no longer needs a change" : "has changed");
             count++;
         }
     }
     yyjson_arr_foreach(now, i, n, change)
     {
         if (belongs_to(change, object) && find(saved, change, i) == NULL) {
-            tell(text, change, "would also change");
+            add_difference(text, change, "would also change");
             count++;
         }
     }
     return count;
 }
 
-static int ask_again(const struct ctl_saved_plan *saved, int64_t object,
+static int verify_changes(const struct ctl_saved_plan *saved, int64_t object,
                      const struct ctl_plan_request *request, struct ctl_session *session,
                      uint64_t *ret_revision, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, FILE_SIZE_MAX);
-    int r = ctl_plan_ask(session, request, &answer, err);
+    int r = ctl_plan_fetch(session, request, &response, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *now = yyjson_doc_get_root(answer.doc);
+    yyjson_val *now = yyjson_doc_get_root(response.doc);
     size_t count = compare(yyjson_obj_get(yyjson_doc_get_root(saved->doc), "changes"), object,
                            yyjson_obj_get(now, "changes"), &text);
     if (count > 0) {
@@ -247,7 +247,7 @@ int ctl_plan_check(const struct ctl_saved_plan *saved, const struct ctl_manifest
         !tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(saved->doc), "sha256"), hash)) {
         return TT_FAIL(err, TT_ECONFLICT, "saved plan is stale: the manifests have changed; run \"tuttictl plan\" again");
     }
-    return r == TT_OK ? ask_again(saved, -1, &request, session, ret_revision, err) : r;
+    return r == TT_OK ? verify_changes(saved, -1, &request, session, ret_revision, err) : r;
 }
 
 int ctl_plan_check_object(const struct ctl_saved_plan *saved, const struct ctl_manifest *manifest,
@@ -259,5 +259,5 @@ int ctl_plan_check_object(const struct ctl_saved_plan *saved, const struct ctl_m
     const struct ctl_manifest so_far = {.items = manifest->items,
                                         .count = (size_t)(object - manifest->items) + 1};
     const struct ctl_plan_request request = {.manifest = &so_far};
-    return ask_again(saved, object - manifest->items, &request, session, ret_revision, err);
+    return verify_changes(saved, object - manifest->items, &request, session, ret_revision, err);
 }

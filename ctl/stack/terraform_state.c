@@ -4,20 +4,20 @@
 
 enum { VERSION = 4, TEXT_SIZE_MAX = 16 << 20 };
 
-struct reading {
+struct reader {
     struct tt_arena *arena;     /* holds all results */
     struct ctl_tf_state *state; /* receives the results */
 };
 
 /* ---- names ---- */
 
-static struct tt_str keep(struct reading *reading, struct tt_str text)
+static struct tt_str copy_text(struct reader *reader, struct tt_str text)
 {
-    const char *copy = tt_arena_strndup(reading->arena, text.len > 0 ? text.ptr : "", text.len);
+    const char *copy = tt_arena_strndup(reader->arena, text.len > 0 ? text.ptr : "", text.len);
     return tt_str(copy, copy ? text.len : 0);
 }
 
-static struct tt_str kept(const char *text)
+static struct tt_str str_or_none(const char *text)
 {
     return text ? tt_str_c(text) : TT_STR_NONE;
 }
@@ -61,17 +61,17 @@ static bool is_taken(const struct ctl_tf_state *state, struct tt_str label)
 }
 
 /* Returns a unique resource name. On a collision, prefixes the type, and then also a number. */
-static struct tt_str make_label(struct reading *reading, struct tt_str type, struct tt_str name)
+static struct tt_str unique_label(struct reader *reader, struct tt_str type, struct tt_str name)
 {
     TT_AUTO_BUF struct tt_buf label;
     TT_AUTO_BUF struct tt_buf long_name;
     tt_buf_init(&label, CTL_LABEL_SIZE_MAX + 1);
     tt_buf_init(&long_name, TEXT_SIZE_MAX);
     write_label(&label, name);
-    if (label.len > 0 && !is_taken(reading->state, tt_buf_view(&label))) {
-        return keep(reading, tt_buf_view(&label));
+    if (label.len > 0 && !is_taken(reader->state, tt_buf_view(&label))) {
+        return copy_text(reader, tt_buf_view(&label));
     }
-    for (size_t i = 1; i <= reading->state->count + 1; i++) {
+    for (size_t i = 1; i <= reader->state->count + 1; i++) {
         tt_buf_reset(&label);
         tt_buf_reset(&long_name);
         if (i > 1) { /* a prefix, because long names are truncated */
@@ -81,11 +81,11 @@ static struct tt_str make_label(struct reading *reading, struct tt_str type, str
         tt_buf_char(&long_name, '-');
         tt_buf_str(&long_name, name);
         write_label(&label, tt_buf_view(&long_name));
-        if (!is_taken(reading->state, tt_buf_view(&label))) {
+        if (!is_taken(reader->state, tt_buf_view(&label))) {
             break;
         }
     }
-    return keep(reading, tt_buf_view(&label));
+    return copy_text(reader, tt_buf_view(&label));
 }
 
 /* ---- resources ---- */
@@ -98,7 +98,7 @@ static struct tt_str alias_of(struct tt_str provider)
     return end < 0 ? TT_STR("") : tt_str_skip(provider, (size_t)end + 3);
 }
 
-static const char *what_is_against(yyjson_val *instance)
+static const char *find_skip_reason(yyjson_val *instance)
 {
     if (tt_json_get_str(instance, "deposed").len > 0) {
         return "it is deposed, and Terraform will destroy it: run \"terraform apply\" first";
@@ -111,7 +111,7 @@ static const char *what_is_against(yyjson_val *instance)
                : "it has no attributes in the state: run \"terraform apply -refresh-only\" first";
 }
 
-static int read_instance(struct reading *reading, yyjson_val *resource, yyjson_val *instance,
+static int read_instance(struct reader *reader, yyjson_val *resource, yyjson_val *instance,
                          struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -125,27 +125,27 @@ static int read_instance(struct reading *reading, yyjson_val *resource, yyjson_v
         .attributes = yyjson_obj_get(instance, "attributes"),
         .sensitive = yyjson_obj_get(instance, "sensitive_attributes"),
         .depends_on = yyjson_obj_get(instance, "dependencies"),
-        .unfit = what_is_against(instance),
+        .skip_reason = find_skip_reason(instance),
     };
-    found.whole =
-        kept(tt_arena_printf(reading->arena, "%.*s%s%.*s.%.*s", TT_STR_ARG(module),
+    found.base_address =
+        str_or_none(tt_arena_printf(reader->arena, "%.*s%s%.*s.%.*s", TT_STR_ARG(module),
                              module.len > 0 ? "." : "", TT_STR_ARG(type), TT_STR_ARG(name)));
     tt_buf_init(&text, TEXT_SIZE_MAX);
-    tt_buf_str(&text, found.whole);
+    tt_buf_str(&text, found.base_address);
     write_key(&text, yyjson_obj_get(instance, "index_key"));
-    found.address = keep(reading, tt_buf_view(&text));
+    found.address = copy_text(reader, tt_buf_view(&text));
     tt_buf_reset(&text);
     tt_buf_str(&text, name);
     write_key(&text, yyjson_obj_get(instance, "index_key"));
-    found.label = make_label(reading, type, tt_buf_view(&text));
-    if (!tt_buf_ok(&text) || !found.whole.ptr || !found.address.ptr || !found.label.ptr) {
+    found.label = unique_label(reader, type, tt_buf_view(&text));
+    if (!tt_buf_ok(&text) || !found.base_address.ptr || !found.address.ptr || !found.label.ptr) {
         return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
     }
-    reading->state->resources[reading->state->count++] = found;
+    reader->state->resources[reader->state->count++] = found;
     return TT_OK;
 }
 
-static int read_resources(struct reading *reading, yyjson_val *resources, struct tt_err *err)
+static int read_resources(struct reader *reader, yyjson_val *resources, struct tt_err *err)
 {
     size_t i, n, j, m, count = 0;
     int r = TT_OK;
@@ -154,20 +154,20 @@ static int read_resources(struct reading *reading, yyjson_val *resources, struct
     {
         count += yyjson_arr_size(yyjson_obj_get(resource, "instances"));
     }
-    reading->state->resources =
-        tt_arena_alloc(reading->arena, (count + 1) * sizeof *reading->state->resources);
-    if (!reading->state->resources) {
+    reader->state->resources =
+        tt_arena_alloc(reader->arena, (count + 1) * sizeof *reader->state->resources);
+    if (!reader->state->resources) {
         return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
     }
     yyjson_arr_foreach(resources, i, n, resource)
     {
         if (!tt_str_eq_c(tt_json_get_str(resource, "mode"), "managed")) {
-            reading->state->data_count++;
+            reader->state->data_count++;
             continue;
         }
         yyjson_arr_foreach(yyjson_obj_get(resource, "instances"), j, m, instance)
         {
-            r = r ? r : read_instance(reading, resource, instance, err);
+            r = r ? r : read_instance(reader, resource, instance, err);
         }
     }
     return r;
@@ -177,7 +177,7 @@ int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *r
                 struct tt_err *err)
 {
     struct ctl_tf_state state = {.output_count = yyjson_obj_size(yyjson_obj_get(root, "outputs"))};
-    struct reading reading = {arena, &state};
+    struct reader reader = {arena, &state};
     if (yyjson_obj_get(root, "encrypted_data")) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "the state is encrypted: export it from its project with \"tofu state pull\"");
@@ -187,7 +187,7 @@ int ctl_tf_read(struct tt_arena *arena, yyjson_val *root, struct ctl_tf_state *r
                        "not a Terraform state of version %d: export one with \"terraform state pull\"",
                        (int)VERSION);
     }
-    int r = read_resources(&reading, yyjson_obj_get(root, "resources"), err);
+    int r = read_resources(&reader, yyjson_obj_get(root, "resources"), err);
     if (r == TT_OK) {
         *ret_state = state;
     }

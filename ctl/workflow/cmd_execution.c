@@ -42,7 +42,7 @@ static int post_version(struct ctl_call *call, yyjson_val *machine, const char *
 {
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     struct tt_json_writer w;
     char name[300];
     ctl_call_path(call, "statemachineversions", &path);
@@ -64,7 +64,7 @@ static int post_version(struct ctl_call *call, yyjson_val *machine, const char *
     tt_json_object_end(&w);
     const struct ctl_request request = {
         .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    int r = ctl_ask(call->session, &request, &answer, err);
+    int r = ctl_send_json(call->session, &request, &response, err);
     if (r == TT_OK) {
         ctl_print("statemachineversion.workflow.tutti.dev/%s created\n", name);
     }
@@ -74,7 +74,7 @@ static int post_version(struct ctl_call *call, yyjson_val *machine, const char *
 static int publish(struct ctl_call *call, const char *description, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     ctl_call_path(call, "statemachines", &path);
     tt_buf_printf(&path, "/%s", call->name);
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
@@ -96,10 +96,10 @@ static int run_publish(const struct ctl_args *args, struct tt_err *err)
 
 /* Fails if the state machine does not exist, because the execution would fail immediately. Other
  * errors are ignored: a user may start executions without permission to read state machines. */
-static int look_for(const struct ctl_call *call, struct tt_str machine, struct tt_err *err)
+static int check_state_machine(const struct ctl_call *call, struct tt_str machine, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     ctl_call_path(call, "statemachines", &path);
     tt_buf_printf(&path, "/%.*s", TT_STR_ARG(machine));
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
@@ -110,10 +110,10 @@ static int start(struct ctl_call *call, const char *name, const char *input, str
 {
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     struct tt_json_writer w;
     char prefix[64];
-    const struct tt_workflow_choice choice = tt_workflow_choice(tt_str_c(call->name));
+    const struct tt_workflow_target choice = tt_workflow_target(tt_str_c(call->name));
     ctl_call_path(call, "executions", &path);
     tt_buf_init(&body, BODY_SIZE_MAX);
     tt_json_begin(&w, &body);
@@ -139,11 +139,11 @@ static int start(struct ctl_call *call, const char *name, const char *input, str
     tt_json_object_end(&w);
     const struct ctl_request request = {
         .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
-    int r = look_for(call, choice.title, err);
-    r = r == TT_OK ? ctl_ask(call->session, &request, &answer, err) : r;
+    int r = check_state_machine(call, choice.title, err);
+    r = r == TT_OK ? ctl_send_json(call->session, &request, &response, err) : r;
     if (r == TT_OK) {
-        struct tt_str made = tt_json_get_str(yyjson_doc_get_root(answer.doc), "metadata.name");
-        ctl_print("execution.workflow.tutti.dev/%.*s created\n", TT_STR_ARG(made));
+        struct tt_str execution_name = tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.name");
+        ctl_print("execution.workflow.tutti.dev/%.*s created\n", TT_STR_ARG(execution_name));
     }
     return r;
 }
@@ -162,32 +162,32 @@ static int run_start(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- updating objects ---- */
 
-int ctl_call_patch(struct ctl_call *call, const char *plural, const char *part, struct tt_str body,
+int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource, struct tt_str body,
                    struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     ctl_call_path(call, plural, &path);
-    tt_buf_printf(&path, "/%s%s", call->name, part);
+    tt_buf_printf(&path, "/%s%s", call->name, subresource);
     const struct ctl_request request = {.method = "PATCH",
                                         .path = tt_buf_view(&path),
                                         .content_type = "application/merge-patch+json",
                                         .body = body};
-    return ctl_ask(call->session, &request, &answer, err);
+    return ctl_send_json(call->session, &request, &response, err);
 }
 
 static int stop(struct ctl_call *call, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
     ctl_call_path(call, "executions", &path);
     tt_buf_printf(&path, "/%s", call->name);
     int r = ctl_get(call->session, tt_buf_view(&path), &found, err);
     yyjson_val *execution = yyjson_doc_get_root(found.doc);
-    bool goes_on = tt_json_get_i64(execution, "spec.redrive", 0) >
+    bool is_redriving = tt_json_get_i64(execution, "spec.redrive", 0) >
                    tt_json_get_i64(execution, "status.redriveCount", 0); /* a redrive is pending */
     bool has_ended =
-        r == TT_OK && !goes_on && tt_json_get_str(execution, "status.completionTime").len > 0;
+        r == TT_OK && !is_redriving && tt_json_get_str(execution, "status.completionTime").len > 0;
     if (r == TT_OK && !has_ended) {
         r = ctl_call_patch(call, "executions", "", TT_STR("{\"spec\":{\"stop\":true}}"), err);
     }
@@ -207,7 +207,7 @@ static int run_stop(const struct ctl_args *args, struct tt_err *err)
 /* Sets spec.redrive to status.redriveCount + 1, so that a repeated request redrives only once. */
 static int redrive(struct ctl_call *call, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
     char body[80];
     ctl_call_path(call, "executions", &path);
@@ -244,7 +244,7 @@ struct result {
     const char *cause;  /* human-readable; may be NULL */
 };
 
-static int answer(struct ctl_call *call, const struct result *result, struct tt_err *err)
+static int complete_task(struct ctl_call *call, const struct result *result, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body = {0};
     struct tt_json_writer w;
@@ -274,14 +274,14 @@ static int answer(struct ctl_call *call, const struct result *result, struct tt_
 static int run_complete_task(const struct ctl_args *args, struct tt_err *err)
 {
     struct ctl_call call = ctl_call_of(args);
-    return answer(&call, args->state, err);
+    return complete_task(&call, args->state, err);
 }
 
 /* ---- approve, reject ---- */
 
 /* Resolves call->name to an Approval. If an execution of that name has exactly one, uses it; if it
  * has none, the name is taken to be that of an Approval. */
-static int find_approval(struct ctl_call *call, struct ctl_answer *ret, struct tt_err *err)
+static int find_approval(struct ctl_call *call, struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     ctl_call_path(call, "approvals", &path);
@@ -304,7 +304,7 @@ static int find_approval(struct ctl_call *call, struct ctl_answer *ret, struct t
 static int decide(struct ctl_call *call, const char *decision, const char *comment,
                   struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
     int r = find_approval(call, &found, err);

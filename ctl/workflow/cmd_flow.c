@@ -16,7 +16,7 @@ struct state {
     struct tt_str name;   /* unique in the whole definition */
     yyjson_val *value;    /* the state's definition */
     yyjson_val *machine;  /* the enclosing {"StartAt", "States"} object */
-    struct tt_str around; /* enclosing state, for a nested StartAt; else "" */
+    struct tt_str parent; /* enclosing state, for a nested StartAt; else "" */
     const char *mark;     /* "done", "running", "failed"; "": not entered */
 };
 struct flow {
@@ -32,7 +32,7 @@ static bool is_next(yyjson_val *value, const char *member, struct tt_str name)
     return tt_str_eq(tt_json_str_of(yyjson_obj_get(value, member)), name);
 }
 
-static bool leads_to(yyjson_val *state, struct tt_str name)
+static bool has_transition(yyjson_val *state, struct tt_str name)
 {
     static const char *const lists[] = {"Choices", "Catch"};
     size_t i, count;
@@ -57,7 +57,7 @@ static struct state *find(struct flow *flow, struct tt_str name)
     return NULL;
 }
 
-static void add(struct flow *flow, yyjson_val *machine, struct tt_str name, struct tt_str around)
+static void add(struct flow *flow, yyjson_val *machine, struct tt_str name, struct tt_str parent)
 {
     yyjson_val *states = yyjson_obj_get(machine, "States");
     if (flow->count < STATES_MAX && find(flow, name) == NULL) {
@@ -65,15 +65,15 @@ static void add(struct flow *flow, yyjson_val *machine, struct tt_str name, stru
             (struct state){.name = name,
                            .value = yyjson_obj_getn(states, name.ptr, name.len),
                            .machine = machine,
-                           .around = around,
+                           .parent = parent,
                            .mark = ""};
     }
 }
 
-static void add_first(struct flow *flow, yyjson_val *machine, struct tt_str around)
+static void add_first(struct flow *flow, yyjson_val *machine, struct tt_str parent)
 {
     if (machine != NULL) {
-        add(flow, machine, tt_json_get_str(machine, "StartAt"), around);
+        add(flow, machine, tt_json_get_str(machine, "StartAt"), parent);
     }
 }
 
@@ -93,7 +93,7 @@ static void find_all(struct flow *flow, yyjson_val *definition)
         add_first(flow, yyjson_obj_get(state.value, "Iterator"), state.name);
         yyjson_obj_foreach(yyjson_obj_get(state.machine, "States"), i, count, key, value)
         {
-            if (leads_to(state.value, tt_json_str_of(key))) {
+            if (has_transition(state.value, tt_json_str_of(key))) {
                 add(flow, state.machine, tt_json_str_of(key), TT_STR(""));
             }
         }
@@ -102,7 +102,7 @@ static void find_all(struct flow *flow, yyjson_val *definition)
 
 /* ---- execution progress ---- */
 
-static void mark(void *ctx, yyjson_val *events)
+static void mark_states(void *ctx, yyjson_val *events)
 {
     struct flow *flow = ctx;
     size_t i, count;
@@ -125,21 +125,21 @@ static void write_needs(struct tt_json_writer *w, const struct flow *flow,
                         const struct state *state)
 {
     tt_json_array(w, "needs");
-    if (state->around.len > 0) {
-        tt_json_str(w, NULL, state->around);
+    if (state->parent.len > 0) {
+        tt_json_str(w, NULL, state->parent);
     }
     for (size_t i = 0; i < flow->count; i++) {
         const struct state *before = &flow->states[i];
-        if (before->machine == state->machine && leads_to(before->value, state->name)) {
+        if (before->machine == state->machine && has_transition(before->value, state->name)) {
             tt_json_str(w, NULL, before->name);
         }
     }
     tt_json_array_end(w);
 }
 
-static int print(const struct flow *flow, bool has_marks, const char *form, struct tt_err *err)
+static int print(const struct flow *flow, bool has_marks, const char *format, struct tt_err *err)
 {
-    const struct ctl_graph_words words = {"STATE", "TYPE", "PREVIOUS", has_marks ? "STATUS" : NULL};
+    const struct ctl_graph_headers headers = {"STATE", "TYPE", "PREVIOUS", has_marks ? "STATUS" : NULL};
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, ARENA_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf text;
     struct tt_json_writer w;
@@ -159,7 +159,7 @@ static int print(const struct flow *flow, bool has_marks, const char *form, stru
     }
     tt_json_array_end(&w);
     int r = tt_json_read(arena, tt_buf_view(&text), &doc, err);
-    return r == TT_OK ? ctl_graph_print(yyjson_doc_get_root(doc), &words, form, err) : r;
+    return r == TT_OK ? ctl_graph_print(yyjson_doc_get_root(doc), &headers, format, err) : r;
 }
 
 /* ---- the command ---- */
@@ -169,7 +169,7 @@ struct drawing {
     struct tt_arena *arena; /* owned; holds the definition */
     const char *file;       /* NULL: read from the cluster */
     const char *execution;  /* may be NULL */
-    const char *form;       /* -o */
+    const char *format;       /* -o */
 };
 
 /* Validates and parses a definition; an invalid one is an error. A stored definition was already
@@ -177,18 +177,18 @@ struct drawing {
 static int read_definition(struct drawing *drawing, struct tt_str text, yyjson_val **ret,
                            struct tt_err *err)
 {
-    struct tt_asl_faults faults = {.arena = drawing->arena};
+    struct tt_asl_diagnostics diagnostics = {.arena = drawing->arena};
     TT_AUTO(tt_asl_machine) machine = NULL;
     yyjson_doc *doc = NULL;
-    int r = drawing->file != NULL ? tt_asl_machine_new(text, &faults, &machine, err)
-                                  : tt_asl_machine_kept(text, &faults, &machine, err);
+    int r = drawing->file != NULL ? tt_asl_machine_new(text, &diagnostics, &machine, err)
+                                  : tt_asl_machine_load(text, &diagnostics, &machine, err);
     r = r == TT_OK ? tt_json_read(drawing->arena, text, &doc, err) : r;
     *ret = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }
 
 static int get(struct drawing *drawing, const char *plural, struct tt_str name, const char *part,
-               struct ctl_answer *ret, struct tt_err *err)
+               struct ctl_response *ret, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
     ctl_call_path(&drawing->call, plural, &path);
@@ -198,7 +198,7 @@ static int get(struct drawing *drawing, const char *plural, struct tt_str name, 
 
 static int draw(struct drawing *drawing, struct tt_str definition, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer execution = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response execution = {.status = 0};
     yyjson_val *root = NULL;
     struct flow *flow = TT_NEW(struct flow);
     int r = read_definition(drawing, definition, &root, err);
@@ -211,9 +211,9 @@ static int draw(struct drawing *drawing, struct tt_str definition, struct tt_err
         yyjson_val *object = yyjson_doc_get_root(execution.doc);
         flow->has_ended = tt_json_get_str(object, "status.completionTime").len > 0;
         drawing->call.name = drawing->execution;
-        r = r == TT_OK ? ctl_call_history(&drawing->call, 1, mark, flow, err) : r;
+        r = r == TT_OK ? ctl_call_history(&drawing->call, 1, mark_states, flow, err) : r;
     }
-    r = r == TT_OK ? print(flow, drawing->execution != NULL, drawing->form, err) : r;
+    r = r == TT_OK ? print(flow, drawing->execution != NULL, drawing->format, err) : r;
     tt_free(flow);
     return r;
 }
@@ -228,15 +228,15 @@ static int draw_file(struct drawing *drawing, struct tt_err *err)
 /* Draws a stored state machine, or the definition that an execution started with. */
 static int draw_stored(struct drawing *drawing, const struct ctl_args *args, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
-    bool is_begun = drawing->execution != NULL;
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
+    bool is_execution = drawing->execution != NULL;
     int r = ctl_session_open(&args->common, &drawing->call.session, err);
-    r = r == TT_OK ? get(drawing, is_begun ? "executions" : "statemachines",
-                         tt_str_c(is_begun ? drawing->execution : args->words[0]),
-                         is_begun ? "/machine" : "", &answer, err)
+    r = r == TT_OK ? get(drawing, is_execution ? "executions" : "statemachines",
+                         tt_str_c(is_execution ? drawing->execution : args->words[0]),
+                         is_execution ? "/machine" : "", &response, err)
                    : r;
     return r == TT_OK
-               ? draw(drawing, tt_json_get_str(yyjson_doc_get_root(answer.doc), "spec.definition"),
+               ? draw(drawing, tt_json_get_str(yyjson_doc_get_root(response.doc), "spec.definition"),
                       err)
                : r;
 }
@@ -258,7 +258,7 @@ static const struct ctl_option graph_options[] = {
     CTL_OPTION(struct drawing, file, "filename", 'f', "FILE", "Read the definition from a file"),
     CTL_OPTION(struct drawing, execution, "execution", 'e', "NAME",
                "Show the state machine and the progress of this execution"),
-    CTL_OPTION(struct drawing, form, "output", 'o', "FORMAT",
+    CTL_OPTION(struct drawing, format, "output", 'o', "FORMAT",
                "Output format: text, dot or svg (default: text)"),
     {.name = NULL},
 };
@@ -273,7 +273,7 @@ const struct ctl_command ctl_flow_commands[] = {
                 "  tuttictl workflow graph order\n"
                 "  tuttictl workflow graph -e order-x7k2p -o svg > order.svg",
         .options = graph_options,
-        .state = CTL_STATE(struct drawing, .form = "text"),
+        .state = CTL_STATE(struct drawing, .format = "text"),
         .args_max = 1,
         .has_connection_options = true,
         .run = run_graph,

@@ -16,7 +16,7 @@ enum {
     HISTORY_MEMORY_MAX = 512 << 20, /* for parsing and formatting it */
 };
 
-void ctl_print_happening(double seconds, uint64_t id, const char *type, struct tt_str details)
+void ctl_print_history_event(double seconds, uint64_t id, const char *type, struct tt_str details)
 {
     TT_AUTO_BUF struct tt_buf shown;
     struct tt_str head = tt_str_head(details, DETAILS_SHOWN);
@@ -32,13 +32,13 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
 {
     int r = TT_OK;
     while (r == TT_OK && from > 0) {
-        CTL_AUTO_ANSWER struct ctl_answer answer = {.status = 0};
+        CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
         TT_AUTO_BUF struct tt_buf path;
         ctl_call_path(call, "executions", &path);
         tt_buf_printf(&path, "/%s/history?continue=%llu", call->name, (unsigned long long)from);
-        r = ctl_get(call->session, tt_buf_view(&path), &answer, err);
+        r = ctl_get(call->session, tt_buf_view(&path), &response, err);
         if (r == TT_OK) {
-            yyjson_val *root = yyjson_doc_get_root(answer.doc);
+            yyjson_val *root = yyjson_doc_get_root(response.doc);
             struct tt_str next = tt_json_get_str(root, "metadata.continue");
             from = next.len > 0 && tt_str_to_u64(next, &from) ? from : 0;
             each(ctx, yyjson_obj_get(root, "events"));
@@ -49,8 +49,8 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
 
 /* ---- show ---- */
 
-struct showing {
-    bool follows;         /* --follow */
+struct timeline {
+    bool follow;         /* --follow */
     struct ctl_call call; /* names the execution */
     uint64_t shown;       /* ID of the last event printed */
     uint64_t begin_ms;    /* Unix time of the first event; 0: none yet */
@@ -59,7 +59,7 @@ struct showing {
 
 static void print_events(void *ctx, yyjson_val *events)
 {
-    struct showing *showing = ctx;
+    struct timeline *timeline = ctx;
     size_t i, count;
     yyjson_val *event;
     yyjson_arr_foreach(events, i, count, event)
@@ -69,16 +69,16 @@ static void print_events(void *ctx, yyjson_val *events)
         TT_AUTO_BUF struct tt_buf details;
         TT_AUTO_FREE char *type = tt_str_xdup(tt_json_get_str(event, "type"));
         tt_buf_init(&details, TEXT_SIZE_MAX);
-        showing->begin_ms = showing->begin_ms > 0 ? showing->begin_ms : time_ms;
-        if (id <= showing->shown) {
+        timeline->begin_ms = timeline->begin_ms > 0 ? timeline->begin_ms : time_ms;
+        if (id <= timeline->shown) {
             continue;
         }
         if (yyjson_obj_get(event, "details") != NULL) {
             tt_json_write(&details, yyjson_obj_get(event, "details"));
         }
-        ctl_print_happening((double)(time_ms - showing->begin_ms) / 1000, id, type,
+        ctl_print_history_event((double)(time_ms - timeline->begin_ms) / 1000, id, type,
                             tt_buf_view(&details));
-        showing->shown = id;
+        timeline->shown = id;
     }
 }
 
@@ -102,15 +102,15 @@ static void print_end(yyjson_val *execution)
 
 /* Prints the new events, and the result if the execution has ended. `ret_revision` receives the
  * Execution's resourceVersion. */
-static int look(struct showing *showing, struct tt_buf *ret_revision, struct tt_err *err)
+static int print_new_events(struct timeline *timeline, struct tt_buf *ret_revision, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer object = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response object = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
-    ctl_call_path(&showing->call, "executions", &path);
-    tt_buf_printf(&path, "/%s", showing->call.name);
-    int r = ctl_get(showing->call.session, tt_buf_view(&path), &object, err);
+    ctl_call_path(&timeline->call, "executions", &path);
+    tt_buf_printf(&path, "/%s", timeline->call.name);
+    int r = ctl_get(timeline->call.session, tt_buf_view(&path), &object, err);
     if (r == TT_OK) {
-        r = ctl_call_history(&showing->call, showing->shown + 1, print_events, showing, err);
+        r = ctl_call_history(&timeline->call, timeline->shown + 1, print_events, timeline, err);
     }
     if (r != TT_OK) {
         return r;
@@ -118,41 +118,41 @@ static int look(struct showing *showing, struct tt_buf *ret_revision, struct tt_
     yyjson_val *execution = yyjson_doc_get_root(object.doc);
     tt_buf_reset(ret_revision);
     tt_buf_str(ret_revision, tt_json_get_str(execution, "metadata.resourceVersion"));
-    showing->has_ended = tt_json_get_str(execution, "status.completionTime").len > 0;
-    if (showing->has_ended) {
+    timeline->has_ended = tt_json_get_str(execution, "status.completionTime").len > 0;
+    if (timeline->has_ended) {
         print_end(execution);
     }
     return TT_OK;
 }
 
-static bool take_one(void *ctx, const struct ctl_event *event)
+static bool is_bookmark(void *ctx, const struct ctl_event *event)
 {
     (void)ctx;
     return tt_str_eq_c(event->type, "BOOKMARK"); /* any other event ends the watch */
 }
 
-static int wait_for_change(struct showing *showing, struct tt_str revision, struct tt_err *err)
+static int wait_for_change(struct timeline *timeline, struct tt_str revision, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf path;
-    ctl_call_path(&showing->call, "executions", &path);
-    tt_buf_printf(&path, "?fieldSelector=metadata.name%%3D%s&", showing->call.name);
+    ctl_call_path(&timeline->call, "executions", &path);
+    tt_buf_printf(&path, "?fieldSelector=metadata.name%%3D%s&", timeline->call.name);
     const struct ctl_watch watch = {
-        .path = tt_buf_view(&path), .resource_version = revision, .each = take_one};
-    int r = ctl_watch(showing->call.session, &watch, err);
+        .path = tt_buf_view(&path), .resource_version = revision, .each = is_bookmark};
+    int r = ctl_watch(timeline->call.session, &watch, err);
     return r == TT_EEXPIRED ? TT_OK : r; /* the revision was compacted: read again */
 }
 
 static int run_show(const struct ctl_args *args, struct tt_err *err)
 {
-    struct showing *showing = args->state;
+    struct timeline *timeline = args->state;
     TT_AUTO_BUF struct tt_buf revision;
     tt_buf_init(&revision, 64);
-    showing->call = ctl_call_of(args);
-    int r = look(showing, &revision, err);
-    while (r == TT_OK && showing->follows && !showing->has_ended) {
-        r = wait_for_change(showing, tt_buf_view(&revision), err);
+    timeline->call = ctl_call_of(args);
+    int r = print_new_events(timeline, &revision, err);
+    while (r == TT_OK && timeline->follow && !timeline->has_ended) {
+        r = wait_for_change(timeline, tt_buf_view(&revision), err);
         if (r == TT_OK) {
-            r = look(showing, &revision, err);
+            r = print_new_events(timeline, &revision, err);
         }
     }
     return r;
@@ -161,7 +161,7 @@ static int run_show(const struct ctl_args *args, struct tt_err *err)
 /* ---- history ---- */
 
 /* Appends the events as comma-separated JSON. */
-static void gather(void *ctx, yyjson_val *events)
+static void append_events(void *ctx, yyjson_val *events)
 {
     struct tt_buf *text = ctx;
     size_t i, count;
@@ -182,7 +182,7 @@ static int print_history(struct ctl_call *call, enum ctl_format format, struct t
     yyjson_doc *doc = NULL;
     tt_buf_init(&text, HISTORY_SIZE_MAX);
     tt_buf_char(&text, '[');
-    int r = ctl_call_history(call, 1, gather, &text, err);
+    int r = ctl_call_history(call, 1, append_events, &text, err);
     tt_buf_char(&text, ']');
     if (r == TT_OK && !tt_buf_ok(&text)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the history exceeds %d bytes", HISTORY_SIZE_MAX);
@@ -214,7 +214,7 @@ static int run_history(const struct ctl_args *args, struct tt_err *err)
 
 
 static const struct ctl_option show_options[] = {
-    CTL_OPTION(struct showing, follows, "follow", 'f', NULL,
+    CTL_OPTION(struct timeline, follow, "follow", 'f', NULL,
                "Stream events until the execution ends"),
     {.name = NULL},
 };
@@ -236,7 +236,7 @@ const struct ctl_command ctl_history_commands[] = {
                 "Examples:\n"
                 "  tuttictl workflow show order-x7k2p --follow",
         .options = show_options,
-        .state = CTL_ZERO_STATE(struct showing),
+        .state = CTL_ZERO_STATE(struct timeline),
         .args_min = 1,
         .args_max = 1,
         .needs_session = true,

@@ -28,11 +28,11 @@
 enum {
     BODY_SIZE_MAX = 1 << 20,
     OUTPUT_SIZE_MAX = 300 << 10, /* executions accept 256 KiB */
-    PAUSE_MS = 500,              /* delay before a retry */
+    RETRY_MS = 500,              /* delay before a retry */
     WATCH_MS = 60 * 1000,
     NAME_SIZE = 300,
     ERROR_SIZE_MAX = 80,
-    BEAT_S_DEFAULT = 10,
+    HEARTBEAT_S_DEFAULT = 10,
 };
 
 struct worker {
@@ -40,11 +40,11 @@ struct worker {
     const char *resource; /* the resource whose tasks are run */
     char *const *program; /* NULL-terminated argv */
     const char *name;     /* worker name */
-    uint64_t beat_s;      /* heartbeat interval */
-    uint64_t left;        /* number of tasks left to run */
+    uint64_t heartbeat_s;      /* heartbeat interval */
+    uint64_t remaining;        /* number of tasks left to run */
 };
 
-static void pause_ms(long ms)
+static void sleep_ms(long ms)
 {
     const struct timespec pause = {.tv_nsec = ms * 1000000};
     (void)nanosleep(&pause, NULL); /* an interruption only shortens the delay */
@@ -52,7 +52,7 @@ static void pause_ms(long ms)
 
 /* Sleeps and returns TT_OK if the error is transient, so that the caller retries. Returns other
  * errors unchanged. */
-static int get_over(int r, const struct tt_err *err)
+static int retry_if_transient(int r, const struct tt_err *err)
 {
     if (!tt_err_retryable(r) && r != TT_EEXPIRED) {
         return r;
@@ -60,7 +60,7 @@ static int get_over(int r, const struct tt_err *err)
     if (r != TT_EEXPIRED && r != TT_ETIMEOUT && r != TT_ECLOSED) {
         (void)fprintf(stderr, "%s; retrying\n", tt_err_cause(err));
     }
-    pause_ms(PAUSE_MS);
+    sleep_ms(RETRY_MS);
     return TT_OK;
 }
 
@@ -112,7 +112,7 @@ static int spawn(const struct worker *worker, int in, int out, pid_t *ret, struc
 }
 
 /* Sends a heartbeat. Returns false if the task no longer exists. */
-static bool beat(struct worker *worker)
+static bool send_heartbeat(struct worker *worker)
 {
     char now[TT_TIME_TEXT_SIZE], body[100];
     struct tt_err err;
@@ -124,15 +124,15 @@ static bool beat(struct worker *worker)
 
 /* Waits for the command to exit while sending heartbeats. SIGCHLD is blocked, so that sigtimedwait
  * can receive it. */
-static int wait_for_end(struct worker *worker, pid_t pid, int *ret_status, struct tt_err *err)
+static int wait_for_exit(struct worker *worker, pid_t pid, int *ret_status, struct tt_err *err)
 {
-    const struct timespec pause = {.tv_sec = (time_t)worker->beat_s};
-    sigset_t ends;
+    const struct timespec pause = {.tv_sec = (time_t)worker->heartbeat_s};
+    sigset_t signals;
     pid_t ended = 0;
-    (void)sigemptyset(&ends);        /* cannot fail */
-    (void)sigaddset(&ends, SIGCHLD); /* cannot fail */
+    (void)sigemptyset(&signals);        /* cannot fail */
+    (void)sigaddset(&signals, SIGCHLD); /* cannot fail */
     while ((ended = waitpid(pid, ret_status, WNOHANG)) == 0) {
-        if (sigtimedwait(&ends, NULL, &pause) < 0 && errno == EAGAIN && !beat(worker)) {
+        if (sigtimedwait(&signals, NULL, &pause) < 0 && errno == EAGAIN && !send_heartbeat(worker)) {
             (void)kill(pid, SIGTERM); /* the PID stays valid until the child is reaped */
         }
     }
@@ -146,12 +146,12 @@ static int run_program(struct worker *worker, struct tt_str input, struct tt_buf
     pid_t pid = 0;
     int r = in != NULL && out != NULL ? spawn(worker, fileno(in), fileno(out), &pid, err)
                                       : TT_FAIL_ERRNO(err, errno, "create a temporary file");
-    r = r == TT_OK ? wait_for_end(worker, pid, ret_status, err) : r;
+    r = r == TT_OK ? wait_for_exit(worker, pid, ret_status, err) : r;
     if (r == TT_OK) {
-        char piece[4096];
+        char chunk[4096];
         rewind(out);
-        for (size_t size; (size = fread(piece, 1, sizeof piece, out)) > 0;) {
-            tt_buf_append(ret_output, piece, size);
+        for (size_t size; (size = fread(chunk, 1, sizeof chunk, out)) > 0;) {
+            tt_buf_append(ret_output, chunk, size);
         }
     }
     if (in != NULL) {
@@ -189,18 +189,18 @@ static void write_error(struct tt_json_writer *w, struct tt_str text)
 
 /* Reports the task's result. For .waitForTaskToken, a successful command has only started the task,
  * and the holder of the token completes it. */
-static int answer(struct worker *worker, bool is_good, struct tt_str text, struct tt_err *err)
+static int report_result(struct worker *worker, bool is_success, struct tt_str text, struct tt_err *err)
 {
-    bool is_begun = is_good && tt_str_ends(tt_str_c(worker->resource), TT_STR(".waitForTaskToken"));
+    bool is_started = is_success && tt_str_ends(tt_str_c(worker->resource), TT_STR(".waitForTaskToken"));
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
     tt_buf_init(&body, 2 * BODY_SIZE_MAX);
     tt_json_begin(&w, &body);
     tt_json_object(&w, NULL);
     tt_json_object(&w, "status");
-    if (is_begun) {
+    if (is_started) {
         tt_json_raw(&w, "worker", TT_STR("null")); /* so that it is not run again */
-    } else if (is_good) {
+    } else if (is_success) {
         tt_json_c(&w, "phase", "Succeeded");
         write_output(&w, text);
     } else {
@@ -214,7 +214,7 @@ static int answer(struct worker *worker, bool is_good, struct tt_str text, struc
         tt_err_init(err);
         r = ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
         if (tt_err_retryable(r)) {
-            pause_ms(PAUSE_MS);
+            sleep_ms(RETRY_MS);
         }
     }
     if (r != TT_OK && r != TT_ENOTFOUND) {
@@ -222,15 +222,15 @@ static int answer(struct worker *worker, bool is_good, struct tt_str text, struc
     }
     ctl_print("%s: %s\n", worker->call.name,
               r != TT_OK ? "the task no longer exists"
-              : is_begun ? "begun"
-              : is_good  ? "succeeded"
+              : is_started ? "begun"
+              : is_success  ? "succeeded"
                          : "failed");
     return TT_OK;
 }
 
 /* ---- tasks ---- */
 
-static int take(struct worker *worker, yyjson_val *task, struct tt_err *err)
+static int claim_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
@@ -250,7 +250,7 @@ static int take(struct worker *worker, yyjson_val *task, struct tt_err *err)
 
 /* Releases a task whose command could not start, so that another worker can claim it. Returns
  * `r`. */
-static int give_back(struct worker *worker, int r)
+static int release_task(struct worker *worker, int r)
 {
     struct tt_err other;
     tt_err_init(&other);
@@ -260,7 +260,7 @@ static int give_back(struct worker *worker, int r)
     return r;
 }
 
-static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
+static int run_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
 {
     char ended[40];
     TT_AUTO_BUF struct tt_buf input;
@@ -270,7 +270,7 @@ static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
     tt_buf_init(&output, OUTPUT_SIZE_MAX);
     tt_buf_c(&output, "");
     worker->call.name = tt_json_get_str(task, "metadata.name").ptr; /* NUL-terminated */
-    int r = take(worker, task, err);
+    int r = claim_task(worker, task, err);
     if (r == TT_ECONFLICT || r == TT_ENOTFOUND) {
         return TT_OK; /* claimed by another worker, or deleted */
     }
@@ -281,23 +281,23 @@ static int do_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
     }
     r = run_program(worker, tt_buf_view(&input), &output, &status, err);
     if (r != TT_OK) {
-        return give_back(worker, r);
+        return release_task(worker, r);
     }
     bool has_exited = WIFEXITED(status), fits = tt_buf_ok(&output);
     struct tt_str text = fits ? tt_str_trim(tt_buf_view(&output))
                               : TT_STR("States.DataLimitExceeded: the output exceeds 300 KiB");
-    bool is_good = fits && has_exited && WEXITSTATUS(status) == 0;
-    if (!is_good && text.len == 0) {
+    bool is_success = fits && has_exited && WEXITSTATUS(status) == 0;
+    if (!is_success && text.len == 0) {
         (void)snprintf(ended, sizeof ended, has_exited ? "exit status %d" : "signal %d",
                        has_exited ? WEXITSTATUS(status) : WTERMSIG(status));
         text = tt_str_c(ended);
     }
-    worker->left--;
-    r = answer(worker, is_good, text, err);
+    worker->remaining--;
+    r = report_result(worker, is_success, text, err);
     if (r == TT_ETOOLARGE || r == TT_EBADREQUEST || r == TT_EINVALID) {
         /* Fail the task; otherwise it would stay pending and end every worker that claims it. */
         text = TT_STR("States.TaskFailed: the cluster rejected the command's output");
-        r = answer(worker, false, text, err);
+        r = report_result(worker, false, text, err);
     }
     return r;
 }
@@ -318,16 +318,16 @@ static yyjson_val *find_task(const struct worker *worker, yyjson_val *list)
     return NULL;
 }
 
-static bool is_nothing(void *ctx, const struct ctl_event *event)
+static bool is_irrelevant(void *ctx, const struct ctl_event *event)
 {
     (void)ctx;
     return tt_str_eq_c(event->type, "BOOKMARK") || tt_str_eq_c(event->type, "DELETED") ||
            tt_json_get_str(event->object, "status.phase").len > 0;
 }
 
-static int look(struct worker *worker, struct tt_err *err)
+static int run_next_task(struct worker *worker, struct tt_err *err)
 {
-    CTL_AUTO_ANSWER struct ctl_answer found = {.status = 0};
+    CTL_AUTO_RESPONSE struct ctl_response found = {.status = 0};
     TT_AUTO_BUF struct tt_buf path;
     ctl_call_path(&worker->call, "tasks", &path);
     tt_buf_c(&path, "?fieldSelector=spec.resource%3D");
@@ -342,17 +342,17 @@ static int look(struct worker *worker, struct tt_err *err)
                                     .resource_version =
                                         tt_json_get_str(list, "metadata.resourceVersion"),
                                     .timeout_ms = WATCH_MS,
-                                    .each = is_nothing};
-    return task != NULL ? do_task(worker, task, err) : ctl_watch(worker->call.session, &watch, err);
+                                    .each = is_irrelevant};
+    return task != NULL ? run_task(worker, task, err) : ctl_watch(worker->call.session, &watch, err);
 }
 
 static int work(struct worker *worker, struct tt_err *err)
 {
     int r = TT_OK;
-    while (r == TT_OK && worker->left > 0) {
+    while (r == TT_OK && worker->remaining > 0) {
         tt_err_init(err);
-        r = look(worker, err);
-        r = r != TT_OK ? get_over(r, err) : r;
+        r = run_next_task(worker, err);
+        r = r != TT_OK ? retry_if_transient(r, err) : r;
     }
     return r;
 }
@@ -368,17 +368,17 @@ static int prepare_worker(const struct ctl_args *args, struct tt_err *err)
     if (program_count < 1 || args->word_count != (size_t)program_count + 1) {
         return TT_FAIL(err, TT_EBADREQUEST, "expected one RESOURCE, then -- and a COMMAND");
     }
-    if (worker->beat_s == 0) {
+    if (worker->heartbeat_s == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "--heartbeat must be at least 1");
     }
     worker->resource = args->words[0];
     worker->program = args->argv + own + 1;
     /* Block SIGCHLD before the session starts its thread, which inherits the mask. These calls
  * cannot fail with valid arguments. */
-    sigset_t ends;
-    (void)sigemptyset(&ends);
-    (void)sigaddset(&ends, SIGCHLD);
-    (void)sigprocmask(SIG_BLOCK, &ends, NULL);
+    sigset_t signals;
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, SIGCHLD);
+    (void)sigprocmask(SIG_BLOCK, &signals, NULL);
     return TT_OK;
 }
 
@@ -399,9 +399,9 @@ static const struct ctl_option worker_options[] = {
     CTL_OPTION(struct worker, name, "name", 0, "NAME",
                "Worker name; unfinished tasks of a worker with this name run again (default: "
                "HOSTNAME.PID)"),
-    CTL_OPTION(struct worker, left, "count", 0, "COUNT",
+    CTL_OPTION(struct worker, remaining, "count", 0, "COUNT",
                "Exit after this many tasks (default: unlimited)"),
-    CTL_OPTION(struct worker, beat_s, "heartbeat", 0, "SECONDS",
+    CTL_OPTION(struct worker, heartbeat_s, "heartbeat", 0, "SECONDS",
                "Interval between task heartbeats (default: 10)"),
     {.name = NULL},
 };
@@ -418,7 +418,7 @@ const struct ctl_command ctl_worker_commands[] = {
                 "Examples:\n"
                 "  tuttictl workflow worker payment -- ./charge --currency EUR",
         .options = worker_options,
-        .state = CTL_STATE(struct worker, .left = UINT64_MAX, .beat_s = BEAT_S_DEFAULT),
+        .state = CTL_STATE(struct worker, .remaining = UINT64_MAX, .heartbeat_s = HEARTBEAT_S_DEFAULT),
         .args_min = 2,
         .args_max = CTL_WORDS_MAX,
         .needs_session = true,

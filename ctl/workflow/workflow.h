@@ -19,7 +19,7 @@ struct ctl_call ctl_call_of(const struct ctl_args *args);
 /* Initialises `path` with the path of the collection `plural` in the session's namespace. */
 void ctl_call_path(const struct ctl_call *call, const char *plural, struct tt_buf *path);
 /* Sends a merge patch to the call's object. `subresource` is "/status" or "". */
-int ctl_call_patch(struct ctl_call *call, const char *plural, const char *part, struct tt_str body,
+int ctl_call_patch(struct ctl_call *call, const char *plural, const char *subresource, struct tt_str body,
                    struct tt_err *err) TT_MUST_USE;
 
 /* Passes the history of the call's execution to `each`, page by page, starting at event `from`. */
@@ -29,6 +29,6 @@ int ctl_call_history(struct ctl_call *call, uint64_t from,
 
 /* Prints one timeline line: the seconds since the start, the event's ID and type, and the beginning
  * of its details. */
-void ctl_print_happening(double seconds, uint64_t id, const char *type, struct tt_str details);
+void ctl_print_history_event(double seconds, uint64_t id, const char *type, struct tt_str details);
 
 #endif

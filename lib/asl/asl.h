@@ -19,17 +19,17 @@
 
 /* ---- definitions ---- */
 
-enum { TT_ASL_DEFINITION_SIZE_MAX = 1 << 20, TT_ASL_FAULTS_MAX = 100 };
+enum { TT_ASL_DEFINITION_SIZE_MAX = 1 << 20, TT_ASL_DIAGNOSTICS_MAX = 100 };
 
-struct tt_asl_fault {
-    struct tt_str place;   /* "/States/Pay/Next"; "/" for the whole definition */
+struct tt_asl_diagnostic {
+    struct tt_str path;   /* "/States/Pay/Next"; "/" for the whole definition */
     size_t line;           /* 1-based */
     struct tt_str message; /* human-readable */
     bool is_unsupported;   /* valid in the language, but not supported here */
 };
-struct tt_asl_faults {
+struct tt_asl_diagnostics {
     struct tt_arena *arena;     /* borrowed; holds the items and their text */
-    struct tt_asl_fault *items; /* NULL until the first diagnostic */
+    struct tt_asl_diagnostic *items; /* NULL until the first diagnostic */
     size_t count;               /* at most TT_ASL_DIAGNOSTICS_MAX */
     size_t dropped;             /* diagnostics that were not recorded */
 };
@@ -37,11 +37,11 @@ struct tt_asl_faults {
 struct tt_asl_machine;
 /* Validates a whole definition and creates its state machine. Returns TT_EINVALID with at least one
  * diagnostic if the definition is invalid. */
-int tt_asl_machine_new(struct tt_str definition, struct tt_asl_faults *faults,
+int tt_asl_machine_new(struct tt_str definition, struct tt_asl_diagnostics *diagnostics,
                        struct tt_asl_machine **ret, struct tt_err *err) TT_MUST_USE;
 /* Creates the state machine for a stored definition, which an earlier version may have accepted.
  * Skips the checks that were added later and that execution does not depend on. */
-int tt_asl_machine_kept(struct tt_str definition, struct tt_asl_faults *faults,
+int tt_asl_machine_load(struct tt_str definition, struct tt_asl_diagnostics *diagnostics,
                         struct tt_asl_machine **ret, struct tt_err *err) TT_MUST_USE;
 void tt_asl_machine_free(struct tt_asl_machine *machine);
 TT_DEFINE_AUTO(tt_asl_machine)
@@ -61,14 +61,14 @@ struct tt_asl_limits {
     size_t payload_size_max; /* Maximum bytes of JSON in an input, output or result; more fails with States.DataLimitExceeded. */
     size_t state_size_max;   /* Maximum bytes of execution state between steps, at most TT_JSON_SIZE_MAX; more fails with States.DataLimitExceeded. */
     size_t transitions_max;  /* states entered per step; the rest is deferred */
-    size_t told_size_max;    /* approximate event bytes per step; the rest is deferred */
+    size_t events_size_max;    /* approximate event bytes per step; the rest is deferred */
     size_t budget;           /* values and characters that one state's expressions may visit */
 };
 extern const struct tt_asl_limits tt_asl_limits_default;
 
 /* The time and randomness of a step. The caller supplies them, and uses the same values when it
  * repeats the step. */
-struct tt_asl_moment {
+struct tt_asl_env {
     uint64_t now_ms;    /* Unix time */
     uint64_t seed;      /* for random numbers, UUIDs and jitter */
     uint8_t secret[32]; /* for task tokens; must be kept secret */
@@ -96,7 +96,7 @@ struct tt_asl_signal {
 
 /* The immutable attributes of an execution. They are passed to every step instead of being stored
  * in the execution state. */
-struct tt_asl_begin {
+struct tt_asl_execution_info {
     struct tt_str id;           /* $$.Execution.Id */
     struct tt_str name;         /* $$.Execution.Name */
     struct tt_str role;         /* $$.Execution.RoleArn */
@@ -144,7 +144,7 @@ struct tt_asl_outcome {
 /* The arguments common to every step of an execution. */
 struct tt_asl_run {
     const struct tt_asl_machine *machine; /* borrowed */
-    struct tt_asl_begin begin;            /* borrowed strings; identical in all steps */
+    struct tt_asl_execution_info info;            /* borrowed strings; identical in all steps */
     /* Overrides for testing a state; borrowed, and NULL if unused. */
     yyjson_mut_val *context;   /* replaces "$$" */
     yyjson_mut_val *variables; /* initial variables */
@@ -154,7 +154,7 @@ struct tt_asl_run {
     void *resources;                    /* borrowed; context of has_resource */
     const struct tt_asl_limits *limits; /* borrowed */
     struct tt_arena *arena;             /* borrowed; receives the outcome */
-    struct tt_asl_moment moment;
+    struct tt_asl_env env;
 };
 int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret,
                  struct tt_err *err) TT_MUST_USE;

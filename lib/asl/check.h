@@ -10,8 +10,8 @@
 #include "lib/asl/machine.h"
 
 /* A location in the definition: the path from the root, linked through stack frames. */
-struct asl_place {
-    const struct asl_place *parent; /* NULL: the root */
+struct asl_location {
+    const struct asl_location *parent; /* NULL: the root */
     struct tt_str name;             /* member name; ptr NULL: an array element */
     size_t index;                   /* element index, or number of earlier members with this name */
 };
@@ -27,47 +27,47 @@ yyjson_mut_val **asl_states_find(const struct asl_states *states, struct tt_str 
 struct asl_check {
     struct tt_arena *arena;          /* for expressions and names */
     struct tt_str text;              /* the definition as written */
-    struct tt_asl_faults *faults;
+    struct tt_asl_diagnostics *diagnostics;
     const struct asl_states *states; /* states of the state machine being checked */
-    bool is_kept;                    /* previously accepted; see asl_report_strict */
+    bool is_stored;                    /* previously accepted; see asl_report_strict */
 };
 
-void asl_fault(struct asl_check *c, const struct asl_place *place, const char *fmt, ...)
+void asl_report(struct asl_check *c, const struct asl_location *loc, const char *fmt, ...)
     TT_PRINTF(3, 4);
 /* Reports a problem that earlier versions accepted and that executions tolerate. Does nothing for a
  * stored definition. */
-void asl_new_fault(struct asl_check *c, const struct asl_place *place, const char *message);
+void asl_report_strict(struct asl_check *c, const struct asl_location *loc, const char *message);
 
 /* Reports a valid language feature that tutti does not support. */
-void asl_unsupported(struct asl_check *c, const struct asl_place *place, const char *message);
+void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc, const char *message);
 /* Reports each duplicate object member. Returns false if there are none. */
-bool asl_find_repeated(struct asl_check *c);
+bool asl_report_duplicates(struct asl_check *c);
 /* Returns the line of the first JSON syntax error in `text`, or 1 if it is valid. */
-size_t asl_line_of_mistake(struct tt_str text);
+size_t asl_syntax_error_line(struct tt_str text);
 
 /* check.c: validates a state machine, a branch or an item processor. */
-void asl_check_machine(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *machine,
+void asl_check_machine(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *machine,
                        bool is_processor);
 /* check_state.c */
-void asl_check_language(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val);
-void asl_check_state(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state);
+void asl_check_language(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val);
+void asl_check_state(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state);
 
 /* check_parts.c: the functions that return bool report a diagnostic and return false if the value
  * is unusable. */
-bool asl_check_target(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *name);
-bool asl_check_whole(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val,
+bool asl_check_target(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *name);
+bool asl_check_integer(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val,
                      int64_t min, int64_t max);
 /* Validates that `path` is a JSONPath ("$..."), not an intrinsic function. */
-bool asl_check_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *path);
-bool asl_check_result_path(struct asl_check *c, const struct asl_place *place,
+bool asl_check_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path);
+bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc,
                            yyjson_mut_val *path);
 /* Validates that `path` is a JSONPath or an intrinsic function that returns a string. */
-bool asl_check_text_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *path);
-void asl_check_template(struct asl_check *c, const struct asl_place *place,
+bool asl_check_text_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path);
+void asl_check_template(struct asl_check *c, const struct asl_location *loc,
                         yyjson_mut_val *template);
-void asl_check_assign(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *assign);
-void asl_check_choices(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list);
-void asl_check_retry(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list);
-void asl_check_catch(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list);
+void asl_check_assign(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *assign);
+void asl_check_choices(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
+void asl_check_retry(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
+void asl_check_catch(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list);
 
 #endif

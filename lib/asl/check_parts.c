@@ -5,11 +5,11 @@
 
 enum { SECONDS_MAX = 99999999, DELAY_MAX = 31622399 };
 
-bool asl_check_target(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *name)
+bool asl_check_target(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *name)
 {
     struct tt_str text = tt_json_mut_str_of(name);
     if (text.ptr == NULL || asl_states_find(c->states, text) == NULL) {
-        asl_fault(c, place, "must name a state in the same States object%s%.*s%s",
+        asl_report(c, loc, "must name a state in the same States object%s%.*s%s",
                   text.ptr != NULL ? ": unknown state \"" : "", TT_STR_ARG(tt_str_head(text, 80)),
                   text.ptr != NULL ? "\"" : "");
         return false;
@@ -17,337 +17,337 @@ bool asl_check_target(struct asl_check *c, const struct asl_place *place, yyjson
     return true;
 }
 
-bool asl_check_whole(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val,
+bool asl_check_integer(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val,
                      int64_t min, int64_t max)
 {
     int64_t number;
-    bool is_good = tt_json_mut_to_i64(val, &number) && number >= min && number <= max;
-    if (!is_good) {
-        asl_fault(c, place, "must be an integer from %lld to %lld", (long long)min,
+    bool is_valid = tt_json_mut_to_i64(val, &number) && number >= min && number <= max;
+    if (!is_valid) {
+        asl_report(c, loc, "must be an integer from %lld to %lld", (long long)min,
                   (long long)max);
     }
-    return is_good;
+    return is_valid;
 }
 
 /* Parses `val` as an expression. Reports a diagnostic and returns NULL if it is invalid. */
 static const struct asl_expression *
-check_expression(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+check_expression(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     const struct asl_expression *x = NULL;
-    struct tt_err why;
-    tt_err_init(&why);
+    struct tt_err cause;
+    tt_err_init(&cause);
     if (!yyjson_mut_is_str(val)) {
-        asl_fault(c, place, "must be a string with a JSONPath");
-    } else if (asl_expression_parse(c->arena, tt_json_mut_str_of(val), &x, &why) != TT_OK) {
-        asl_fault(c, place, "%s", tt_err_cause(&why));
+        asl_report(c, loc, "must be a string with a JSONPath");
+    } else if (asl_expression_parse(c->arena, tt_json_mut_str_of(val), &x, &cause) != TT_OK) {
+        asl_report(c, loc, "%s", tt_err_cause(&cause));
         return NULL;
     }
     return x;
 }
 
-bool asl_check_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *path)
+bool asl_check_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path)
 {
-    const struct asl_expression *x = check_expression(c, place, path);
+    const struct asl_expression *x = check_expression(c, loc, path);
     if (x != NULL && asl_expression_origin(x) == ASL_FROM_FUNCTION) {
-        asl_fault(c, place, "must be a JSONPath, not a function");
+        asl_report(c, loc, "must be a JSONPath, not a function");
         return false;
     }
     return x != NULL;
 }
 
-bool asl_check_result_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *path)
+bool asl_check_result_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path)
 {
-    const struct asl_expression *x = check_expression(c, place, path);
+    const struct asl_expression *x = check_expression(c, loc, path);
     if (x != NULL && (asl_expression_origin(x) != ASL_FROM_INPUT ||
                       !tt_json_path_is_reference(asl_expression_path(x)))) {
-        asl_fault(c, place, "must be a reference path in the input, such as $.result");
+        asl_report(c, loc, "must be a reference path in the input, such as $.result");
         return false;
     }
     return x != NULL;
 }
 
-bool asl_check_text_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *path)
+bool asl_check_text_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *path)
 {
     static const char *const texts[] = {
         "States.ArrayGetItem", "States.Base64Encode", "States.Base64Decode", "States.Format",
         "States.JsonToString", "States.Hash",         "States.UUID"};
-    const struct asl_expression *x = check_expression(c, place, path);
-    bool gives_text = x != NULL && asl_expression_origin(x) != ASL_FROM_FUNCTION;
+    const struct asl_expression *x = check_expression(c, loc, path);
+    bool returns_string = x != NULL && asl_expression_origin(x) != ASL_FROM_FUNCTION;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        gives_text = gives_text || tt_str_starts(tt_json_mut_str_of(path), tt_str_c(texts[i]));
+        returns_string = returns_string || tt_str_starts(tt_json_mut_str_of(path), tt_str_c(texts[i]));
     }
-    if (x != NULL && !gives_text) {
-        asl_fault(c, place, "this function does not return a string");
+    if (x != NULL && !returns_string) {
+        asl_report(c, loc, "this function does not return a string");
     }
-    return gives_text;
+    return returns_string;
 }
 
 /* ---- templates ---- */
 
-static void check_member(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *object,
+static void check_member(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *object,
                          yyjson_mut_val *val)
 {
     struct tt_str name;
-    if (!asl_is_dynamic(place->name, &name)) {
-        asl_check_template(c, place, val);
+    if (!asl_is_dynamic(loc->name, &name)) {
+        asl_check_template(c, loc, val);
         return;
     }
-    (void)check_expression(c, place, val);
+    (void)check_expression(c, loc, val);
     if (tt_json_member(object, name) != NULL) {
-        asl_fault(c, place, "the member is defined both as a constant and as an expression");
+        asl_report(c, loc, "the member is defined both as a constant and as an expression");
     }
 }
 
-void asl_check_template(struct asl_check *c, const struct asl_place *place,
+void asl_check_template(struct asl_check *c, const struct asl_location *loc,
                         yyjson_mut_val *template)
 {
     size_t i, count;
     yyjson_mut_val *key, *item;
     yyjson_mut_arr_foreach(template, i, count, item)
     {
-        struct asl_place here = {.parent = place, .index = i};
+        struct asl_location here = {.parent = loc, .index = i};
         asl_check_template(c, &here, item);
     }
     yyjson_mut_obj_foreach(template, i, count, key, item)
     {
-        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        struct asl_location here = {.parent = loc, .name = tt_json_mut_str_of(key)};
         check_member(c, &here, template, item);
     }
 }
 
-void asl_check_assign(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *assign)
+void asl_check_assign(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *assign)
 {
     size_t i, count;
     yyjson_mut_val *key, *item;
     if (!yyjson_mut_is_obj(assign)) {
-        asl_fault(c, place, "must be an object of variables");
+        asl_report(c, loc, "must be an object of variables");
         return;
     }
     yyjson_mut_obj_foreach(assign, i, count, key, item)
     {
         struct tt_str name;
-        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        struct asl_location here = {.parent = loc, .name = tt_json_mut_str_of(key)};
         (void)asl_is_dynamic(here.name, &name);
         if (!asl_is_variable_name(name) || tt_str_eq_c(name, "states")) {
-            asl_fault(c, &here, "variable name must have at most 80 letters, digits and _, and not start with a digit");
+            asl_report(c, &here, "variable name must have at most 80 letters, digits and _, and not start with a digit");
         }
     }
-    asl_check_template(c, place, assign);
+    asl_check_template(c, loc, assign);
 }
 
 /* ---- choices ---- */
 
-static void check_operand(struct asl_check *c, const struct asl_place *place,
+static void check_operand(struct asl_check *c, const struct asl_location *loc,
                           const struct asl_operator *op, yyjson_mut_val *val)
 {
     uint64_t ms;
     if (op->is_path) {
-        (void)asl_check_path(c, place, val);
+        (void)asl_check_path(c, loc, val);
     } else if (op->relation == ASL_IS || op->type == ASL_BOOLEAN) {
         if (!yyjson_mut_is_bool(val)) {
-            asl_fault(c, place, "must be true or false");
+            asl_report(c, loc, "must be true or false");
         }
     } else if (op->type == ASL_STRING && !yyjson_mut_is_str(val)) {
-        asl_fault(c, place, "must be a string");
+        asl_report(c, loc, "must be a string");
     } else if (op->type == ASL_NUMERIC && !tt_json_is_number(val)) {
-        asl_fault(c, place, "must be a number");
+        asl_report(c, loc, "must be a number");
     } else if (op->type == ASL_TIMESTAMP && !asl_timestamp(val, &ms)) {
-        asl_fault(c, place, "must be a timestamp such as \"2016-03-14T01:59:00Z\"");
+        asl_report(c, loc, "must be a timestamp such as \"2016-03-14T01:59:00Z\"");
     }
 }
 
-static void check_rule(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *rule,
+static void check_rule(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *rule,
                        bool is_top);
 
 /* Validates an And, Or or Not field. Returns false for any other field. */
-static bool check_combination(struct asl_check *c, const struct asl_place *place,
+static bool check_combination(struct asl_check *c, const struct asl_location *loc,
                               yyjson_mut_val *val)
 {
     size_t i, count;
     yyjson_mut_val *item;
-    if (tt_str_eq_c(place->name, "Not")) {
-        check_rule(c, place, val, false);
+    if (tt_str_eq_c(loc->name, "Not")) {
+        check_rule(c, loc, val, false);
         return true;
     }
-    if (!tt_str_eq_c(place->name, "And") && !tt_str_eq_c(place->name, "Or")) {
+    if (!tt_str_eq_c(loc->name, "And") && !tt_str_eq_c(loc->name, "Or")) {
         return false;
     }
     if (yyjson_mut_arr_size(val) == 0) {
-        asl_fault(c, place, "must be a list of rules");
+        asl_report(c, loc, "must be a list of rules");
     }
     yyjson_mut_arr_foreach(val, i, count, item)
     {
-        struct asl_place here = {.parent = place, .index = i};
+        struct asl_location here = {.parent = loc, .index = i};
         check_rule(c, &here, item, false);
     }
     return true;
 }
 
-static bool check_rule_field(struct asl_check *c, const struct asl_place *place,
+static bool check_rule_field(struct asl_check *c, const struct asl_location *loc,
                              yyjson_mut_val *val, bool is_top)
 {
     struct asl_operator op;
-    struct tt_str name = place->name;
-    if (check_combination(c, place, val)) {
+    struct tt_str name = loc->name;
+    if (check_combination(c, loc, val)) {
         return true;
     }
     if (asl_operator_parse(name, &op)) {
-        check_operand(c, place, &op, val);
+        check_operand(c, loc, &op, val);
         return true;
     }
     if (tt_str_eq_c(name, "Variable")) {
-        (void)asl_check_path(c, place, val);
+        (void)asl_check_path(c, loc, val);
     } else if (is_top && tt_str_eq_c(name, "Next")) {
-        (void)asl_check_target(c, place, val);
+        (void)asl_check_target(c, loc, val);
     } else if (is_top && tt_str_eq_c(name, "Assign")) {
-        asl_check_assign(c, place, val);
+        asl_check_assign(c, loc, val);
     } else if (!tt_str_eq_c(name, "Comment")) {
-        asl_fault(c, place, "unknown field in a rule");
+        asl_report(c, loc, "unknown field in a rule");
     }
     return false;
 }
 
-static void check_rule(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *rule,
+static void check_rule(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *rule,
                        bool is_top)
 {
     size_t i, count, tests = 0;
     yyjson_mut_val *key, *val;
     bool is_combined = false;
     if (!yyjson_mut_is_obj(rule)) {
-        asl_fault(c, place, "a rule must be an object");
+        asl_report(c, loc, "a rule must be an object");
         return;
     }
     yyjson_mut_obj_foreach(rule, i, count, key, val)
     {
-        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        struct asl_location here = {.parent = loc, .name = tt_json_mut_str_of(key)};
         struct asl_operator op;
         bool is_test = check_rule_field(c, &here, val, is_top);
         is_combined = is_combined || (is_test && !asl_operator_parse(here.name, &op));
         tests += is_test;
     }
     if (tests != 1) {
-        asl_fault(c, place, "a rule must have exactly one comparison, And, Or or Not; found %zu",
+        asl_report(c, loc, "a rule must have exactly one comparison, And, Or or Not; found %zu",
                   tests);
     } else if (!is_combined && tt_json_member(rule, TT_STR("Variable")) == NULL) {
-        asl_fault(c, place, "the field Variable is missing");
+        asl_report(c, loc, "the field Variable is missing");
     }
     if (is_top && tt_json_member(rule, TT_STR("Next")) == NULL) {
-        asl_fault(c, place, "the field Next is missing");
+        asl_report(c, loc, "the field Next is missing");
     }
 }
 
-void asl_check_choices(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list)
+void asl_check_choices(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list)
 {
     size_t i, count;
     yyjson_mut_val *rule;
     if (yyjson_mut_arr_size(list) == 0) {
-        asl_fault(c, place, "must be a list of at least one rule");
+        asl_report(c, loc, "must be a list of at least one rule");
     }
     yyjson_mut_arr_foreach(list, i, count, rule)
     {
-        struct asl_place here = {.parent = place, .index = i};
+        struct asl_location here = {.parent = loc, .index = i};
         check_rule(c, &here, rule, true);
     }
 }
 
 /* ---- retriers and catchers ---- */
 
-static void check_errors(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *errors,
+static void check_errors(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *errors,
                          bool is_last)
 {
     size_t i, count;
     yyjson_mut_val *item;
     if (yyjson_mut_arr_size(errors) == 0) {
-        asl_fault(c, place, "must be a list of at least one error name");
+        asl_report(c, loc, "must be a list of at least one error name");
     }
     yyjson_mut_arr_foreach(errors, i, count, item)
     {
-        struct asl_place here = {.parent = place, .index = i};
+        struct asl_location here = {.parent = loc, .index = i};
         if (!yyjson_mut_is_str(item)) {
-            asl_fault(c, &here, "an error name must be a string");
+            asl_report(c, &here, "an error name must be a string");
         } else if (tt_str_eq_c(tt_json_mut_str_of(item), "States.ALL") && (count > 1 || !is_last)) {
-            asl_fault(c, &here, "States.ALL must appear alone and in the last entry");
+            asl_report(c, &here, "States.ALL must appear alone and in the last entry");
         }
     }
 }
 
-static void check_retrier_field(struct asl_check *c, const struct asl_place *place,
+static void check_retrier_field(struct asl_check *c, const struct asl_location *loc,
                                 yyjson_mut_val *val, bool is_last)
 {
-    struct tt_str name = place->name;
+    struct tt_str name = loc->name;
     double rate;
     if (tt_str_eq_c(name, "ErrorEquals")) {
-        check_errors(c, place, val, is_last);
+        check_errors(c, loc, val, is_last);
     } else if (tt_str_eq_c(name, "IntervalSeconds")) {
-        (void)asl_check_whole(c, place, val, 1, SECONDS_MAX);
+        (void)asl_check_integer(c, loc, val, 1, SECONDS_MAX);
     } else if (tt_str_eq_c(name, "MaxAttempts")) {
-        (void)asl_check_whole(c, place, val, 0, SECONDS_MAX);
+        (void)asl_check_integer(c, loc, val, 0, SECONDS_MAX);
     } else if (tt_str_eq_c(name, "MaxDelaySeconds")) {
-        (void)asl_check_whole(c, place, val, 1, c->is_kept ? DELAY_MAX + 1 : DELAY_MAX);
+        (void)asl_check_integer(c, loc, val, 1, c->is_stored ? DELAY_MAX + 1 : DELAY_MAX);
     } else if (tt_str_eq_c(name, "BackoffRate")) {
         if (!tt_json_to_double(val, &rate) || !(rate >= 1 && rate <= 1e6)) {
-            asl_fault(c, place, "must be a number from 1 to 1000000");
+            asl_report(c, loc, "must be a number from 1 to 1000000");
         }
     } else if (tt_str_eq_c(name, "JitterStrategy")) {
         struct tt_str text = tt_json_mut_str_of(val);
         if (!tt_str_eq_c(text, "FULL") && !tt_str_eq_c(text, "NONE")) {
-            asl_fault(c, place, "must be \"FULL\" or \"NONE\"");
+            asl_report(c, loc, "must be \"FULL\" or \"NONE\"");
         }
     } else if (!tt_str_eq_c(name, "Comment")) {
-        asl_fault(c, place, "unknown field in a retrier");
+        asl_report(c, loc, "unknown field in a retrier");
     }
 }
 
-static void check_catcher_field(struct asl_check *c, const struct asl_place *place,
+static void check_catcher_field(struct asl_check *c, const struct asl_location *loc,
                                 yyjson_mut_val *val, bool is_last)
 {
-    struct tt_str name = place->name;
+    struct tt_str name = loc->name;
     if (tt_str_eq_c(name, "ErrorEquals")) {
-        check_errors(c, place, val, is_last);
+        check_errors(c, loc, val, is_last);
     } else if (tt_str_eq_c(name, "Next")) {
-        (void)asl_check_target(c, place, val);
+        (void)asl_check_target(c, loc, val);
     } else if (tt_str_eq_c(name, "ResultPath")) {
         if (!yyjson_mut_is_null(val)) {
-            (void)asl_check_result_path(c, place, val);
+            (void)asl_check_result_path(c, loc, val);
         }
     } else if (tt_str_eq_c(name, "Assign")) {
-        asl_check_assign(c, place, val);
+        asl_check_assign(c, loc, val);
     } else if (!tt_str_eq_c(name, "Comment")) {
-        asl_fault(c, place, "unknown field in a catcher");
+        asl_report(c, loc, "unknown field in a catcher");
     }
 }
 
-static void check_handlers(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list,
+static void check_handlers(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list,
                            bool is_retry)
 {
     size_t i, count, m, members;
     yyjson_mut_val *handler, *key, *val;
     if (!yyjson_mut_is_arr(list)) {
-        asl_fault(c, place, "must be a list");
+        asl_report(c, loc, "must be a list");
     }
     yyjson_mut_arr_foreach(list, i, count, handler)
     {
-        struct asl_place here = {.parent = place, .index = i};
+        struct asl_location here = {.parent = loc, .index = i};
         yyjson_mut_obj_foreach(handler, m, members, key, val)
         {
-            struct asl_place field = {.parent = &here, .name = tt_json_mut_str_of(key)};
+            struct asl_location field = {.parent = &here, .name = tt_json_mut_str_of(key)};
             (is_retry ? check_retrier_field : check_catcher_field)(c, &field, val, i + 1 == count);
         }
         if (tt_json_member(handler, TT_STR("ErrorEquals")) == NULL) {
-            asl_fault(c, &here, "the field ErrorEquals is missing");
+            asl_report(c, &here, "the field ErrorEquals is missing");
         }
         if (!is_retry && tt_json_member(handler, TT_STR("Next")) == NULL) {
-            asl_fault(c, &here, "the field Next is missing");
+            asl_report(c, &here, "the field Next is missing");
         }
     }
 }
 
-void asl_check_retry(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list)
+void asl_check_retry(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list)
 {
-    check_handlers(c, place, list, true);
+    check_handlers(c, loc, list, true);
 }
 
-void asl_check_catch(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list)
+void asl_check_catch(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list)
 {
-    check_handlers(c, place, list, false);
+    check_handlers(c, loc, list, false);
 }

@@ -14,23 +14,23 @@ enum state_type {
     MAP = 128,
     ALL = 255,
     WORK = TASK | PARALLEL | MAP,      /* can fail and be retried */
-    GOES_ON = PASS | WAIT | WORK,      /* has Next or End */
+    HAS_NEXT = PASS | WAIT | WORK,      /* has Next or End */
     HAS_PATHS = ALL & ~(unsigned)FAIL, /* has an input and an output */
 };
 
 /* ---- values ---- */
 
-static void check_label(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_label(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     struct tt_str text = tt_json_mut_str_of(val);
-    bool is_good = text.len > 0 && text.len <= 40;
+    bool is_valid = text.len > 0 && text.len <= 40;
     for (size_t i = 0; i < text.len; i++) {
         unsigned char byte = (unsigned char)text.ptr[i];
-        is_good = is_good && byte > 0x20 && byte < 0x7f &&
+        is_valid = is_valid && byte > 0x20 && byte < 0x7f &&
                   strchr("<>{}[]?*\"#%\\^|~`$&,;:/", (char)byte) == NULL;
     }
-    if (!is_good) {
-        asl_fault(c, place, "a label must have 1 to 40 letters, digits and characters such as - _ .");
+    if (!is_valid) {
+        asl_report(c, loc, "a label must have 1 to 40 letters, digits and characters such as - _ .");
     }
 }
 
@@ -48,134 +48,134 @@ static bool is_alias(struct tt_str text)
 
 /* Validates a Resource. AWS Lambda functions are named ...:function:NAME or
  * ...:function:NAME:ALIAS. */
-static void check_resource(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_resource(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     static const char marker[] = ":function:";
     struct tt_str text = tt_json_mut_str_of(val);
     ptrdiff_t at = tt_str_find_str(text, TT_STR(marker));
     if (text.len == 0) {
-        asl_fault(c, place, "must name the resource that runs the task");
+        asl_report(c, loc, "must name the resource that runs the task");
     } else if (tt_str_starts(text, TT_STR("arn:aws:lambda:")) && at >= 0) {
         struct tt_str name = tt_str_skip(text, (size_t)at + sizeof marker - 1);
         ptrdiff_t colon = tt_str_find(name, ':');
         if (colon >= 0 && !is_alias(tt_str_skip(name, (size_t)colon + 1))) {
-            asl_fault(c, place, "the function alias is empty or invalid");
+            asl_report(c, loc, "the function alias is empty or invalid");
         }
     }
 }
 
-static void check_branches(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *list)
+static void check_branches(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *list)
 {
     size_t i, count;
     yyjson_mut_val *branch;
     if (yyjson_mut_arr_size(list) == 0) {
-        asl_fault(c, place, "must be a list of at least one branch");
+        asl_report(c, loc, "must be a list of at least one branch");
     }
     yyjson_mut_arr_foreach(list, i, count, branch)
     {
-        struct asl_place here = {.parent = place, .index = i};
+        struct asl_location here = {.parent = loc, .index = i};
         asl_check_machine(c, &here, branch, false);
     }
 }
 
-static void check_percent(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_percent(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     double number;
     if (!tt_json_to_double(val, &number) || !(number >= 0 && number <= 100)) {
-        asl_fault(c, place, "must be a number from 0 to 100");
+        asl_report(c, loc, "must be a number from 0 to 100");
     }
 }
 
-void asl_check_language(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+void asl_check_language(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     if (tt_str_eq_c(tt_json_mut_str_of(val), "JSONata")) {
-        asl_unsupported(c, place, "JSONata is not supported: write paths in JSONPath");
+        asl_report_unsupported(c, loc, "JSONata is not supported: write paths in JSONPath");
     } else if (!tt_str_eq_c(tt_json_mut_str_of(val), "JSONPath")) {
-        asl_fault(c, place, "must be \"JSONPath\"");
+        asl_report(c, loc, "must be \"JSONPath\"");
     }
 }
 
-static void check_string(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_string(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_str(val)) {
-        asl_fault(c, place, "must be a string");
+        asl_report(c, loc, "must be a string");
     }
 }
 
-static void check_boolean(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_boolean(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_bool(val)) {
-        asl_fault(c, place, "must be true or false");
+        asl_report(c, loc, "must be true or false");
     }
 }
 
-static void check_time(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_time(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     uint64_t ms;
     if (!asl_timestamp(val, &ms)) {
-        asl_fault(c, place, "must be a timestamp such as \"2016-03-14T01:59:00Z\"");
+        asl_report(c, loc, "must be a timestamp such as \"2016-03-14T01:59:00Z\"");
     }
 }
 
-static void check_count(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_count(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
-    (void)asl_check_whole(c, place, val, 0, 99999999);
+    (void)asl_check_integer(c, loc, val, 0, 99999999);
 }
 
-static void check_seconds(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_seconds(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
-    (void)asl_check_whole(c, place, val, 1, 99999999);
+    (void)asl_check_integer(c, loc, val, 1, 99999999);
 }
 
-static void check_target(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_target(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
-    (void)asl_check_target(c, place, val);
+    (void)asl_check_target(c, loc, val);
 }
 
-static void check_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
-    (void)asl_check_path(c, place, val);
+    (void)asl_check_path(c, loc, val);
 }
 
-static void check_path_or_null(struct asl_check *c, const struct asl_place *place,
+static void check_path_or_null(struct asl_check *c, const struct asl_location *loc,
                                yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_null(val)) {
-        (void)asl_check_path(c, place, val);
+        (void)asl_check_path(c, loc, val);
     }
 }
 
-static void check_place_or_null(struct asl_check *c, const struct asl_place *place,
+static void check_result_path_or_null(struct asl_check *c, const struct asl_location *loc,
                                 yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_null(val)) {
-        (void)asl_check_result_path(c, place, val);
+        (void)asl_check_result_path(c, loc, val);
     }
 }
 
-static void check_text_path(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_text_path(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
-    (void)asl_check_text_path(c, place, val);
+    (void)asl_check_text_path(c, loc, val);
 }
 
-static void check_object(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_object(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
     if (!yyjson_mut_is_obj(val)) {
-        asl_fault(c, place, "must be an object");
+        asl_report(c, loc, "must be an object");
     }
-    asl_check_template(c, place, val);
+    asl_check_template(c, loc, val);
 }
 
-static void check_processor(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val)
+static void check_processor(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val)
 {
-    asl_check_machine(c, place, val, true);
+    asl_check_machine(c, loc, val, true);
 }
 
-static void refuse_distribution(struct asl_check *c, const struct asl_place *place,
+static void reject_distributed(struct asl_check *c, const struct asl_location *loc,
                                 yyjson_mut_val *val)
 {
     (void)val;
-    asl_unsupported(c, place,
+    asl_report_unsupported(c, loc,
                     "ItemReader, ItemBatcher and ResultWriter are not supported: a Map state reads items from its input and returns a list");
 }
 
@@ -185,17 +185,17 @@ static const struct field {
     const char *name;
     unsigned states;  /* state types that allow the field */
     /* Validates the value; NULL accepts anything. */
-    void (*check)(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *val);
-    const char *not_with; /* mutually exclusive field; NULL: none */
+    void (*check)(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *val);
+    const char *conflicts_with; /* mutually exclusive field; NULL: none */
 } fields[] = {
     {"Type", ALL, check_string, NULL},
     {"Comment", ALL, check_string, NULL},
     {"QueryLanguage", ALL, asl_check_language, NULL},
-    {"Next", GOES_ON, check_target, "End"},
-    {"End", GOES_ON, check_boolean, NULL},
+    {"Next", HAS_NEXT, check_target, "End"},
+    {"End", HAS_NEXT, check_boolean, NULL},
     {"InputPath", HAS_PATHS, check_path_or_null, NULL},
     {"OutputPath", HAS_PATHS, check_path_or_null, NULL},
-    {"ResultPath", PASS | WORK, check_place_or_null, NULL},
+    {"ResultPath", PASS | WORK, check_result_path_or_null, NULL},
     {"Parameters", PASS | WORK, asl_check_template, "ItemSelector"},
     {"ResultSelector", WORK, check_object, NULL},
     {"Assign", HAS_PATHS & ~(unsigned)SUCCEED, asl_check_assign, NULL},
@@ -230,9 +230,9 @@ static const struct field {
     {"ToleratedFailurePercentage", MAP, check_percent, "ToleratedFailurePercentagePath"},
     {"ToleratedFailurePercentagePath", MAP, check_path, NULL},
     {"Label", MAP, check_label, NULL},
-    {"ItemReader", MAP, refuse_distribution, NULL},
-    {"ItemBatcher", MAP, refuse_distribution, NULL},
-    {"ResultWriter", MAP, refuse_distribution, NULL},
+    {"ItemReader", MAP, reject_distributed, NULL},
+    {"ItemBatcher", MAP, reject_distributed, NULL},
+    {"ResultWriter", MAP, reject_distributed, NULL},
 };
 
 /* ---- states ---- */
@@ -249,25 +249,25 @@ static unsigned type_of(struct tt_str name)
     return 0;
 }
 
-static void check_fields(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
+static void check_fields(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state,
                          unsigned type)
 {
     size_t i, count;
     yyjson_mut_val *key, *val;
     yyjson_mut_obj_foreach(state, i, count, key, val)
     {
-        struct asl_place here = {.parent = place, .name = tt_json_mut_str_of(key)};
+        struct asl_location here = {.parent = loc, .name = tt_json_mut_str_of(key)};
         const struct field *field = NULL;
         for (size_t f = 0; f < sizeof fields / sizeof fields[0] && field == NULL; f++) {
-            bool is_it = tt_str_eq_c(here.name, fields[f].name);
-            field = is_it && (fields[f].states & type) != 0 ? &fields[f] : NULL;
+            bool is_match = tt_str_eq_c(here.name, fields[f].name);
+            field = is_match && (fields[f].states & type) != 0 ? &fields[f] : NULL;
         }
         if (field == NULL) {
-            asl_fault(c, &here, "unknown field for this state type");
+            asl_report(c, &here, "unknown field for this state type");
             continue;
         }
-        if (field->not_with != NULL && tt_json_member(state, tt_str_c(field->not_with)) != NULL) {
-            asl_fault(c, &here, "cannot be combined with %s", field->not_with);
+        if (field->conflicts_with != NULL && tt_json_member(state, tt_str_c(field->conflicts_with)) != NULL) {
+            asl_report(c, &here, "cannot be combined with %s", field->conflicts_with);
         }
         if (field->check != NULL) {
             field->check(c, &here, val);
@@ -276,7 +276,7 @@ static void check_fields(struct asl_check *c, const struct asl_place *place, yyj
 }
 
 /* Reports `message` unless the state has exactly one of the fields in `names`. */
-static void check_one_of(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
+static void check_one_of(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state,
                          const char *const *names, const char *message)
 {
     size_t count = 0;
@@ -284,23 +284,23 @@ static void check_one_of(struct asl_check *c, const struct asl_place *place, yyj
         count += tt_json_member(state, tt_str_c(names[i])) != NULL;
     }
     if (count != 1) {
-        asl_fault(c, place, "%s", message);
+        asl_report(c, loc, "%s", message);
     }
 }
 
 /* Checks that HeartbeatSeconds is less than TimeoutSeconds; otherwise it could never expire. */
-static void check_silence(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state)
+static void check_heartbeat(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state)
 {
-    struct asl_place here = {.parent = place, .name = TT_STR("HeartbeatSeconds")};
-    int64_t silence_s = tt_json_mut_get_i64(state, "HeartbeatSeconds", 0);
+    struct asl_location here = {.parent = loc, .name = TT_STR("HeartbeatSeconds")};
+    int64_t heartbeat_s = tt_json_mut_get_i64(state, "HeartbeatSeconds", 0);
     int64_t timeout_s = tt_json_mut_get_i64(state, "TimeoutSeconds", 0);
-    if (timeout_s > 0 && silence_s >= timeout_s) {
-        asl_new_fault(c, &here, "must be less than TimeoutSeconds");
+    if (timeout_s > 0 && heartbeat_s >= timeout_s) {
+        asl_report_strict(c, &here, "must be less than TimeoutSeconds");
     }
 }
 
 /* Checks the fields that the state's type requires. */
-static void check_needs(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state,
+static void check_required(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state,
                         unsigned type)
 {
     static const char *const times[] = {"Seconds", "SecondsPath", "Timestamp", "TimestampPath",
@@ -308,43 +308,43 @@ static void check_needs(struct asl_check *c, const struct asl_place *place, yyjs
     static const struct {
         unsigned type;     /* state type */
         const char *field; /* required field */
-    } needs[] = {{TASK, "Resource"}, {CHOICE, "Choices"}, {PARALLEL, "Branches"}};
-    for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++) {
-        if (type == needs[i].type && tt_json_member(state, tt_str_c(needs[i].field)) == NULL) {
-            asl_fault(c, place, "the field %s is missing", needs[i].field);
+    } required[] = {{TASK, "Resource"}, {CHOICE, "Choices"}, {PARALLEL, "Branches"}};
+    for (size_t i = 0; i < sizeof required / sizeof required[0]; i++) {
+        if (type == required[i].type && tt_json_member(state, tt_str_c(required[i].field)) == NULL) {
+            asl_report(c, loc, "the field %s is missing", required[i].field);
         }
     }
     if (type == MAP && asl_item_processor(state) == NULL) {
-        asl_fault(c, place, "the field ItemProcessor is missing");
+        asl_report(c, loc, "the field ItemProcessor is missing");
     }
     if (type == WAIT) {
-        check_one_of(c, place, state, times,
+        check_one_of(c, loc, state, times,
                      "exactly one of Seconds, SecondsPath, Timestamp and TimestampPath is required");
     }
 }
 
-void asl_check_state(struct asl_check *c, const struct asl_place *place, yyjson_mut_val *state)
+void asl_check_state(struct asl_check *c, const struct asl_location *loc, yyjson_mut_val *state)
 {
     yyjson_mut_val *name = tt_json_member(state, TT_STR("Type"));
     unsigned type = type_of(tt_json_mut_str_of(name));
     if (!yyjson_mut_is_obj(state)) {
-        asl_fault(c, place, "a state must be an object");
+        asl_report(c, loc, "a state must be an object");
         return;
     }
     if (type == 0) {
-        struct asl_place here = {.parent = place, .name = TT_STR("Type")};
-        asl_fault(c, name != NULL ? &here : place,
+        struct asl_location here = {.parent = loc, .name = TT_STR("Type")};
+        asl_report(c, name != NULL ? &here : loc,
                   "Type must be Pass, Task, Choice, Wait, Succeed, Fail, Parallel or Map");
         return;
     }
-    check_fields(c, place, state, type);
+    check_fields(c, loc, state, type);
     yyjson_mut_val *end = tt_json_member(state, TT_STR("End"));
     bool is_end = end != NULL && !yyjson_mut_is_false(end); /* a non-boolean End was already reported */
-    if ((type & GOES_ON) != 0 && !is_end && tt_json_member(state, TT_STR("Next")) == NULL) {
-        asl_fault(c, place, "missing transition: set Next or \"End\": true");
+    if ((type & HAS_NEXT) != 0 && !is_end && tt_json_member(state, TT_STR("Next")) == NULL) {
+        asl_report(c, loc, "missing transition: set Next or \"End\": true");
     }
     if (type == TASK) {
-        check_silence(c, place, state);
+        check_heartbeat(c, loc, state);
     }
-    check_needs(c, place, state, type);
+    check_required(c, loc, state, type);
 }

@@ -155,9 +155,9 @@ static bool compares(struct asl_eval *e, const struct asl_operator *op, yyjson_m
     return false;
 }
 
-static yyjson_mut_val *needed(struct asl_eval *e, struct tt_str path)
+static yyjson_mut_val *resolve_required(struct asl_eval *e, struct tt_str path)
 {
-    yyjson_mut_val *val = asl_look_up(e, path);
+    yyjson_mut_val *val = asl_lookup(e, path);
     if (val == NULL) {
         (void)asl_fail(e, ASL_RUNTIME,
                        "Invalid path '%.*s': The choice state's condition path references an "
@@ -179,12 +179,12 @@ static bool comparison_holds(struct asl_eval *e, yyjson_mut_val *rule)
             continue;
         }
         yyjson_mut_val *val =
-            op.type == ASL_PRESENT ? asl_look_up(e, variable) : needed(e, variable);
+            op.type == ASL_PRESENT ? asl_lookup(e, variable) : resolve_required(e, variable);
         if (op.relation == ASL_IS) {
             return !asl_has_failed(e) && has_type(val, op.type) == yyjson_mut_is_true(operand);
         }
         yyjson_mut_val *other =
-            op.is_path && val != NULL ? needed(e, tt_json_mut_str_of(operand)) : operand;
+            op.is_path && val != NULL ? resolve_required(e, tt_json_mut_str_of(operand)) : operand;
         return !asl_has_failed(e) && compares(e, &op, val, other);
     }
     return false;

@@ -5,7 +5,7 @@
 
 #include "lib/asl/check.h"
 
-enum { MESSAGE_SIZE_MAX = 1024, PLACE_SIZE_MAX = 4096 };
+enum { MESSAGE_SIZE_MAX = 1024, PATH_SIZE_MAX = 4096 };
 
 /* ---- scanning well-formed JSON ---- */
 
@@ -41,8 +41,8 @@ static size_t skip_value(struct tt_str text, size_t at)
             at++;
         } else {
             at++;
-            bool goes_on = at < text.len && strchr(" \t\r\n:,]}\"", text.ptr[at]) == NULL;
-            if (goes_on) {
+            bool continues = at < text.len && strchr(" \t\r\n:,]}\"", text.ptr[at]) == NULL;
+            if (continues) {
                 continue;
             }
         }
@@ -60,14 +60,14 @@ static bool is_name(struct tt_str quoted, struct tt_str name)
         return tt_str_eq(tt_str(quoted.ptr + 1, quoted.len - 2), name);
     }
     yyjson_doc *doc = yyjson_read(quoted.ptr, quoted.len, 0);
-    bool is_it = tt_str_eq(tt_json_str_of(yyjson_doc_get_root(doc)), name);
+    bool is_match = tt_str_eq(tt_json_str_of(yyjson_doc_get_root(doc)), name);
     yyjson_doc_free(doc);
-    return is_it;
+    return is_match;
 }
 
 /* Returns the offset of the child `loc` (its key, for a member) in the container at `at`, or 0 if
  * it is absent. */
-static size_t find_child(struct tt_str text, size_t at, const struct asl_place *place,
+static size_t find_child(struct tt_str text, size_t at, const struct asl_location *loc,
                          size_t *ret_value)
 {
     size_t index = 0;
@@ -76,15 +76,15 @@ static size_t find_child(struct tt_str text, size_t at, const struct asl_place *
         if (text.ptr[at] == ']' || text.ptr[at] == '}') {
             return 0;
         }
-        if (place->name.ptr != NULL) {
+        if (loc->name.ptr != NULL) {
             size_t end = skip_string(text, at);
-            bool is_it = end <= text.len && is_name(tt_str(text.ptr + at, end - at), place->name);
+            bool is_match = end <= text.len && is_name(tt_str(text.ptr + at, end - at), loc->name);
             at = skip_space(text, end);
-            if (is_it && index++ == place->index) {
+            if (is_match && index++ == loc->index) {
                 *ret_value = at;
                 return begin;
             }
-        } else if (index++ == place->index) {
+        } else if (index++ == loc->index) {
             *ret_value = at;
             return begin;
         }
@@ -95,15 +95,15 @@ static size_t find_child(struct tt_str text, size_t at, const struct asl_place *
 
 /* Returns the offset of `loc`, or of its nearest existing ancestor. The recursion is bounded by the
  * depth of the document. */
-static size_t offset_of(struct tt_str text, const struct asl_place *place, size_t *ret_value)
+static size_t offset_of(struct tt_str text, const struct asl_location *loc, size_t *ret_value)
 {
-    if (place == NULL) {
+    if (loc == NULL) {
         *ret_value = skip_space(text, 0);
         return *ret_value;
     }
-    size_t above = offset_of(text, place->parent, ret_value);
+    size_t above = offset_of(text, loc->parent, ret_value);
     size_t value = *ret_value;
-    size_t begin = value < text.len ? find_child(text, value, place, ret_value) : 0;
+    size_t begin = value < text.len ? find_child(text, value, loc, ret_value) : 0;
     if (begin == 0) {
         *ret_value = text.len; /* do not search any deeper */
         return above;
@@ -120,67 +120,67 @@ static size_t line_of(struct tt_str text, size_t offset)
     return line;
 }
 
-size_t asl_line_of_mistake(struct tt_str text)
+size_t asl_syntax_error_line(struct tt_str text)
 {
-    yyjson_read_err why = {.pos = 0};
+    yyjson_read_err read_err = {.pos = 0};
     char *copy = text.len > 0 ? tt_str_xdup(text) : NULL;
-    yyjson_doc_free(copy != NULL ? yyjson_read_opts(copy, text.len, 0, NULL, &why) : NULL);
+    yyjson_doc_free(copy != NULL ? yyjson_read_opts(copy, text.len, 0, NULL, &read_err) : NULL);
     tt_free(copy);
-    return line_of(text, why.pos);
+    return line_of(text, read_err.pos);
 }
 
 /* ---- diagnostics ---- */
 
-static void write_place(struct tt_buf *buf, const struct asl_place *place)
+static void write_location(struct tt_buf *buf, const struct asl_location *loc)
 {
-    if (place == NULL) {
+    if (loc == NULL) {
         return;
     }
-    write_place(buf, place->parent);
+    write_location(buf, loc->parent);
     tt_buf_char(buf, '/');
-    if (place->name.ptr != NULL) {
-        tt_buf_str(buf, place->name);
+    if (loc->name.ptr != NULL) {
+        tt_buf_str(buf, loc->name);
     } else {
-        tt_buf_u64(buf, place->index);
+        tt_buf_u64(buf, loc->index);
     }
 }
 
-static struct tt_str keep(struct tt_arena *arena, const struct tt_buf *buf)
+static struct tt_str copy_text(struct tt_arena *arena, const struct tt_buf *buf)
 {
     char *copy = buf->len > 0 ? tt_arena_strndup(arena, buf->ptr, buf->len) : NULL;
     return tt_str_c(copy != NULL ? copy : "/");
 }
 
-void asl_fault(struct asl_check *c, const struct asl_place *place, const char *fmt, ...)
+void asl_report(struct asl_check *c, const struct asl_location *loc, const char *fmt, ...)
 {
-    struct tt_asl_faults *faults = c->faults;
-    if (faults->items == NULL) {
-        faults->items = tt_arena_alloc(faults->arena, TT_ASL_FAULTS_MAX * sizeof *faults->items);
+    struct tt_asl_diagnostics *diagnostics = c->diagnostics;
+    if (diagnostics->items == NULL) {
+        diagnostics->items = tt_arena_alloc(diagnostics->arena, TT_ASL_DIAGNOSTICS_MAX * sizeof *diagnostics->items);
     }
-    if (faults->items == NULL || faults->count == TT_ASL_FAULTS_MAX) {
-        faults->dropped++;
+    if (diagnostics->items == NULL || diagnostics->count == TT_ASL_DIAGNOSTICS_MAX) {
+        diagnostics->dropped++;
         return;
     }
     TT_AUTO_BUF struct tt_buf text;
     TT_AUTO_BUF struct tt_buf where;
     tt_buf_init(&text, MESSAGE_SIZE_MAX);
-    tt_buf_init(&where, PLACE_SIZE_MAX);
+    tt_buf_init(&where, PATH_SIZE_MAX);
     va_list args;
     va_start(args, fmt);
     tt_buf_vprintf(&text, fmt, args);
     va_end(args);
-    write_place(&where, place);
+    write_location(&where, loc);
     size_t value;
-    faults->items[faults->count++] =
-        (struct tt_asl_fault){.place = keep(faults->arena, &where),
-                              .line = line_of(c->text, offset_of(c->text, place, &value)),
-                              .message = keep(faults->arena, &text)};
+    diagnostics->items[diagnostics->count++] =
+        (struct tt_asl_diagnostic){.path = copy_text(diagnostics->arena, &where),
+                              .line = line_of(c->text, offset_of(c->text, loc, &value)),
+                              .message = copy_text(diagnostics->arena, &text)};
 }
 
-void asl_new_fault(struct asl_check *c, const struct asl_place *place, const char *message)
+void asl_report_strict(struct asl_check *c, const struct asl_location *loc, const char *message)
 {
-    if (!c->is_kept) {
-        asl_fault(c, place, "%s", message);
+    if (!c->is_stored) {
+        asl_report(c, loc, "%s", message);
     }
 }
 
@@ -224,44 +224,44 @@ static struct member *count_names(struct asl_check *c, yyjson_val *object)
 }
 
 /* Reports duplicate members recursively, bounded by the document depth limit. */
-static void find_repeated(struct asl_check *c, const struct asl_place *place, yyjson_val *value)
+static void report_duplicates(struct asl_check *c, const struct asl_location *loc, yyjson_val *value)
 {
     size_t i, count;
     yyjson_val *key, *item;
     const struct member *members = yyjson_is_obj(value) ? count_names(c, value) : NULL;
     yyjson_obj_foreach(value, i, count, key, item)
     {
-        struct asl_place here = {.parent = place,
+        struct asl_location here = {.parent = loc,
                                  .name = tt_json_str_of(key),
                                  .index = members != NULL ? members[i].before : 0};
         if (here.index > 0) {
-            asl_fault(c, &here, "duplicate member");
+            asl_report(c, &here, "duplicate member");
         }
-        find_repeated(c, &here, item);
+        report_duplicates(c, &here, item);
     }
     yyjson_arr_foreach(value, i, count, item)
     {
-        struct asl_place here = {.parent = place, .index = i};
-        find_repeated(c, &here, item);
+        struct asl_location here = {.parent = loc, .index = i};
+        report_duplicates(c, &here, item);
     }
 }
 
-bool asl_find_repeated(struct asl_check *c)
+bool asl_report_duplicates(struct asl_check *c)
 {
     yyjson_doc *doc = NULL;
-    size_t count = c->faults->count;
+    size_t count = c->diagnostics->count;
     if (c->text.len <= TT_ASL_DEFINITION_SIZE_MAX &&
         tt_json_read(c->arena, c->text, &doc, NULL) == TT_OK) {
-        find_repeated(c, NULL, yyjson_doc_get_root(doc));
+        report_duplicates(c, NULL, yyjson_doc_get_root(doc));
     }
-    return c->faults->count > count;
+    return c->diagnostics->count > count;
 }
 
-void asl_unsupported(struct asl_check *c, const struct asl_place *place, const char *message)
+void asl_report_unsupported(struct asl_check *c, const struct asl_location *loc, const char *message)
 {
-    size_t count = c->faults->count;
-    asl_fault(c, place, "%s", message);
-    if (c->faults->count > count) {
-        c->faults->items[count].is_unsupported = true;
+    size_t count = c->diagnostics->count;
+    asl_report(c, loc, "%s", message);
+    if (c->diagnostics->count > count) {
+        c->diagnostics->items[count].is_unsupported = true;
     }
 }

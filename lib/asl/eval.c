@@ -32,14 +32,14 @@ bool asl_spend(struct asl_eval *e, size_t amount)
     return true;
 }
 
-yyjson_mut_val *asl_made(struct asl_eval *e, yyjson_mut_val *val)
+yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val)
 {
     return val != NULL ? val : asl_fail(e, ASL_RUNTIME, "The state exceeds the memory limit");
 }
 
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text)
 {
-    return asl_made(e, yyjson_mut_strncpy(e->doc, text.ptr != NULL ? text.ptr : "", text.len));
+    return asl_checked(e, yyjson_mut_strncpy(e->doc, text.ptr != NULL ? text.ptr : "", text.len));
 }
 
 size_t asl_count(yyjson_mut_val *val, size_t count_max)

@@ -50,7 +50,7 @@ static inline bool asl_has_failed(const struct asl_eval *e)
 /* Charges `amount` to the budget. Records an error and returns false if the budget is exceeded. */
 bool asl_spend(struct asl_eval *e, size_t amount);
 /* Returns `val`, first recording an out-of-memory error if it is NULL. */
-yyjson_mut_val *asl_made(struct asl_eval *e, yyjson_mut_val *val);
+yyjson_mut_val *asl_checked(struct asl_eval *e, yyjson_mut_val *val);
 
 /* Creates a string value from a copy of `text`. */
 yyjson_mut_val *asl_string(struct asl_eval *e, struct tt_str text);

@@ -9,16 +9,16 @@ enum {
 
 void *asl_alloc(struct asl_execution *x, size_t size)
 {
-    void *made = tt_arena_alloc(x->arena, size);
-    x->is_full = x->is_full || made == NULL;
-    return made != NULL ? memset(made, 0, size) : NULL;
+    void *block = tt_arena_alloc(x->arena, size);
+    x->is_full = x->is_full || block == NULL;
+    return block != NULL ? memset(block, 0, size) : NULL;
 }
 
 void *asl_append(struct asl_execution *x, struct asl_list *list, size_t item_size)
 {
-    if (list->count == list->room) {
-        size_t room = list->room > 0 ? 2 * list->room : LIST_FIRST;
-        void *items = asl_alloc(x, room * item_size);
+    if (list->count == list->capacity) {
+        size_t capacity = list->capacity > 0 ? 2 * list->capacity : LIST_FIRST;
+        void *items = asl_alloc(x, capacity * item_size);
         if (items == NULL) {
             return NULL;
         }
@@ -26,7 +26,7 @@ void *asl_append(struct asl_execution *x, struct asl_list *list, size_t item_siz
             memcpy(items, list->items, list->count * item_size);
         }
         list->items = items;
-        list->room = room;
+        list->capacity = capacity;
     }
     return (char *)list->items + list->count++ * item_size;
 }
@@ -54,7 +54,7 @@ struct asl_thread *asl_thread_new(struct asl_execution *x, struct asl_thread *pa
         t->scope.outer = &parent->scope;
         t->is_quiet = parent->is_quiet;
         t->last_event = parent->last_event;
-        asl_thread_add(&parent->kids, t);
+        asl_thread_add(&parent->children, t);
     }
     return t;
 }
@@ -75,7 +75,7 @@ void asl_thread_remove(struct asl_thread *t)
     if (t->previous != NULL) {
         t->previous->next = t->next;
     } else {
-        t->parent->kids = t->next;
+        t->parent->children = t->next;
     }
     if (t->next != NULL) {
         t->next->previous = t->previous;
@@ -147,8 +147,8 @@ void asl_event(struct asl_execution *x, struct asl_thread *t, const char *type,
     struct tt_asl_event *event =
         t->is_quiet ? NULL : asl_append(x, &x->events, sizeof(struct tt_asl_event));
     if (event != NULL) {
-        size_t size_max = x->run->limits->told_size_max;
-        x->told_size += EVENT_SIZE + (details != NULL ? asl_size(details, size_max, 1) : 0);
+        size_t size_max = x->run->limits->events_size_max;
+        x->events_size += EVENT_SIZE + (details != NULL ? asl_size(details, size_max, 1) : 0);
         *event = (struct tt_asl_event){.type = type,
                                        .details_key = details_key,
                                        .id = ++x->event_count,
@@ -199,14 +199,14 @@ static yyjson_mut_val *state_context(struct asl_execution *x, const struct asl_t
 
 /* Reports whether the task completes asynchronously. Only such tasks see their token in the context
  * object. */
-static bool is_answered_later(const struct asl_thread *t)
+static bool is_async_task(const struct asl_thread *t)
 {
     struct tt_str resource = tt_json_mut_get_str(t->state, "Resource");
     return tt_str_find_str(resource, TT_STR(".waitForTaskToken")) >= 0 ||
            tt_str_find_str(resource, TT_STR(".sync")) >= 0;
 }
 
-static yyjson_mut_val *make_context(struct asl_execution *x, const struct asl_thread *t)
+static yyjson_mut_val *build_context(struct asl_execution *x, const struct asl_thread *t)
 {
     if (x->run->context != NULL) {
         return x->run->context;
@@ -214,18 +214,18 @@ static yyjson_mut_val *make_context(struct asl_execution *x, const struct asl_th
     yyjson_mut_val *context = asl_details(x);
     yyjson_mut_val *execution = asl_details(x);
     yyjson_mut_val *machine = asl_details(x);
-    asl_put_str(x, execution, "Id", x->begin.id);
+    asl_put_str(x, execution, "Id", x->info.id);
     asl_put(x, execution, "Input", x->input);
-    asl_put_str(x, execution, "Name", x->begin.name);
-    asl_put_str(x, execution, "RoleArn", x->begin.role);
+    asl_put_str(x, execution, "Name", x->info.name);
+    asl_put_str(x, execution, "RoleArn", x->info.role);
     put_time(x, execution, "StartTime", x->start_ms);
-    asl_put_u64(x, execution, "RedriveCount", x->begin.redrive_count);
-    asl_put_str(x, machine, "Id", x->begin.machine_id);
-    asl_put_str(x, machine, "Name", x->begin.machine_name);
+    asl_put_u64(x, execution, "RedriveCount", x->info.redrive_count);
+    asl_put_str(x, machine, "Id", x->info.machine_id);
+    asl_put_str(x, machine, "Name", x->info.machine_name);
     asl_put(x, context, "Execution", execution);
     asl_put(x, context, "StateMachine", machine);
     asl_put(x, context, "State", state_context(x, t));
-    if (t->job.token.ptr != NULL && is_answered_later(t)) {
+    if (t->job.token.ptr != NULL && is_async_task(t)) {
         yyjson_mut_val *task = asl_details(x);
         asl_put_str(x, task, "Token", t->job.token);
         asl_put(x, context, "Task", task);
@@ -246,7 +246,7 @@ void asl_eval_init(struct asl_execution *x, struct asl_thread *t, struct asl_eva
         .arena = x->arena,
         .doc = x->doc,
         .input = t->input,
-        .context = x->run->machine->uses_context ? make_context(x, t) : NULL,
+        .context = x->run->machine->uses_context ? build_context(x, t) : NULL,
         .scope = &t->scope,
         .rng = &x->rng,
         .budget = x->run->limits->budget,

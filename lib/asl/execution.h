@@ -21,9 +21,9 @@ enum asl_phase {
     ASL_WAIT,  /* in a Wait state until due_ms */
     ASL_RETRY, /* backing off until due_ms, then ASL_RUN */
     ASL_TASK,  /* waiting for a task, at most until due_ms */
-    ASL_FAN,   /* waiting for branches or items */
+    ASL_FANOUT,   /* waiting for branches or items */
     ASL_ENDED, /* finished, but not yet collected by the parent */
-    ASL_GONE,  /* aborted because the parent failed */
+    ASL_ABORTED,  /* aborted because the parent failed */
 };
 
 /* The task of a thread in ASL_TASK. */
@@ -32,13 +32,13 @@ struct asl_job {
     struct tt_str token;
     uint64_t deadline_ms;  /* 0: none */
     uint64_t heartbeat_ms; /* heartbeat timeout; 0: none */
-    uint64_t silent_ms;    /* when the next heartbeat is due; 0: never */
+    uint64_t heartbeat_due_ms;    /* when the next heartbeat is due; 0: never */
 };
 
 /* The progress of the branches or items of a thread in ASL_FANOUT. */
-struct asl_fan {
+struct asl_fanout {
     size_t count;             /* total branches or items */
-    size_t begun;             /* number started, in index order */
+    size_t started;             /* number started, in index order */
     size_t done;              /* number finished */
     size_t failed;            /* subset of done; nonzero only in distributed maps */
     size_t concurrency;       /* maximum concurrent threads */
@@ -49,14 +49,14 @@ struct asl_fan {
 };
 
 /* The progress of an aborted Parallel or Map state, from which a redrive resumes. */
-struct asl_rest {
-    struct asl_fan fan;      /* progress at the time of the abort */
-    struct asl_thread *kids; /* those that succeeded are ASL_ENDED */
+struct asl_redrive {
+    struct asl_fanout fanout;      /* progress at the time of the abort */
+    struct asl_thread *children; /* those that succeeded are ASL_ENDED */
 };
 
 struct asl_thread {
     struct asl_thread *parent;   /* NULL: the root */
-    struct asl_thread *kids;     /* first child; NULL: none */
+    struct asl_thread *children;     /* first child; NULL: none */
     struct asl_thread *next;     /* sibling */
     struct asl_thread *previous; /* sibling */
     struct asl_thread *queued; /* next in the ready queue or the parent's `ended` */
@@ -80,10 +80,10 @@ struct asl_thread {
     uint64_t entered_ms;       /* when the state was entered */
     uint64_t due_ms;           /* when the next timer fires; 0: never */
     uint64_t retry_count;      /* retries of the current state */
-    uint64_t *tries;           /* attempts per retrier; NULL: none yet */
+    uint64_t *attempts;           /* attempts per retrier; NULL: none yet */
     struct asl_job job;        /* valid in ASL_TASK */
-    struct asl_fan fan;        /* valid in ASL_FANOUT */
-    struct asl_rest *rest;     /* set if this state failed in this step, else NULL */
+    struct asl_fanout fanout;        /* valid in ASL_FANOUT */
+    struct asl_redrive *redrive;     /* set if this state failed in this step, else NULL */
     size_t held;               /* Map items: estimated bytes of saved state */
 };
 
@@ -91,7 +91,7 @@ struct asl_thread {
 struct asl_list {
     void *items;  /* element type depends on the owner; NULL: empty */
     size_t count;
-    size_t room;  /* in items */
+    size_t capacity;  /* in items */
 };
 
 struct asl_execution {
@@ -99,8 +99,8 @@ struct asl_execution {
     struct tt_arena *arena;       /* borrowed */
     yyjson_mut_doc *doc;          /* in the arena */
     struct tt_rng rng;            /* seeded from env.seed */
-    struct tt_asl_begin begin;    /* without its input */
-    bool is_of_old;               /* legacy saved state, which embeds `info` */
+    struct tt_asl_execution_info info;    /* without its input */
+    bool is_legacy;               /* legacy saved state, which embeds `info` */
     yyjson_mut_val *input;        /* execution input */
     uint64_t start_ms;            /* Unix time */
     uint64_t deadline_ms;         /* 0: none */
@@ -112,8 +112,8 @@ struct asl_execution {
     struct asl_thread *queue_end; /* tail of the ready queue */
     size_t held;                  /* sum of `held` over all item threads */
     struct asl_list events;       /* this step's struct tt_asl_event */
-    size_t told_size;             /* estimated bytes of events */
-    bool is_cut;                  /* a step limit deferred work to the next step */
+    size_t events_size;             /* estimated bytes of events */
+    bool is_deferred;                  /* a step limit deferred work to the next step */
     struct asl_list tasks;        /* this step's struct tt_asl_task */
     struct asl_list cancelled;    /* this step's task numbers (uint64_t) */
     bool is_full;                 /* arena exhausted; the step must be discarded */

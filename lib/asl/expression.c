@@ -148,7 +148,7 @@ static int parse_constant(struct parser *p, struct asl_expression *out)
     yyjson_mut_doc *doc = NULL;
     bool is_scalar = size > 0 && strchr("{[\"", text.ptr[0]) == NULL;
     if (!is_scalar ||
-        tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK) {
+        tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) != TT_OK) {
         return fail_here(p,
                          "expected a path, a 'string', a number, true, false, null or a function");
     }
@@ -306,10 +306,10 @@ static yyjson_mut_val *list_of(struct asl_eval *e, const struct asl_expression *
     if (tt_json_path_find(e->arena, x->path, root, &e->budget, &found, &err) != TT_OK) {
         return asl_fail(e, ASL_RUNTIME, "%s", tt_err_cause(&err));
     }
-    yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
+    yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     for (size_t i = 0; i < found.count && out != NULL; i++) {
-        bool is_put = yyjson_mut_arr_append(out, tt_json_share(e->doc, found.items[i]));
-        out = asl_made(e, is_put ? out : NULL);
+        bool is_added = yyjson_mut_arr_append(out, tt_json_share(e->doc, found.items[i]));
+        out = asl_checked(e, is_added ? out : NULL);
     }
     return out;
 }
@@ -325,7 +325,7 @@ static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_expressio
         return list_of(e, x, root);
     }
     yyjson_mut_val *val = tt_json_path_get(x->path, root);
-    return val != NULL ? asl_made(e, tt_json_share(e->doc, val)) : NULL;
+    return val != NULL ? asl_checked(e, tt_json_share(e->doc, val)) : NULL;
 }
 
 static yyjson_mut_val *not_found(struct asl_eval *e, struct tt_str text)
@@ -341,7 +341,7 @@ static yyjson_mut_val *not_found(struct asl_eval *e, struct tt_str text)
 static yyjson_mut_val *value_of(struct asl_eval *e, const struct asl_expression *x)
 {
     if (x->constant != NULL) {
-        return asl_made(e, tt_json_share(e->doc, x->constant));
+        return asl_checked(e, tt_json_share(e->doc, x->constant));
     }
     if (x->function == NULL) {
         yyjson_mut_val *val = path_value(e, x);
@@ -349,7 +349,7 @@ static yyjson_mut_val *value_of(struct asl_eval *e, const struct asl_expression 
     }
     yyjson_mut_val **args = tt_arena_alloc(e->arena, (x->count + 1) * sizeof *args);
     if (args == NULL) {
-        return asl_made(e, NULL);
+        return asl_checked(e, NULL);
     }
     for (size_t i = 0; i < x->count; i++) {
         args[i] = value_of(e, x->args[i]);
@@ -381,7 +381,7 @@ yyjson_mut_val *asl_evaluate(struct asl_eval *e, struct tt_str text)
     return x != NULL ? value_of(e, x) : NULL;
 }
 
-yyjson_mut_val *asl_look_up(struct asl_eval *e, struct tt_str text)
+yyjson_mut_val *asl_lookup(struct asl_eval *e, struct tt_str text)
 {
     const struct asl_expression *x = parse_for(e, text);
     if (x == NULL) {
@@ -399,11 +399,11 @@ bool asl_is_dynamic(struct tt_str name, struct tt_str *ret_name)
     return is_dynamic;
 }
 
-static yyjson_mut_val *fill_member(struct asl_eval *e, struct tt_str name, yyjson_mut_val *item)
+static yyjson_mut_val *interpolate_member(struct asl_eval *e, struct tt_str name, yyjson_mut_val *item)
 {
     struct tt_str plain;
     if (!asl_is_dynamic(name, &plain)) {
-        return asl_fill(e, item);
+        return asl_interpolate(e, item);
     }
     e->field = name;
     if (!yyjson_mut_is_str(item)) {
@@ -414,30 +414,30 @@ static yyjson_mut_val *fill_member(struct asl_eval *e, struct tt_str name, yyjso
 }
 
 /* The recursion is bounded by the depth of the definition. */
-yyjson_mut_val *asl_fill(struct asl_eval *e, yyjson_mut_val *template)
+yyjson_mut_val *asl_interpolate(struct asl_eval *e, yyjson_mut_val *template)
 {
     size_t i, count;
     yyjson_mut_val *key, *item;
     if (!unsafe_yyjson_is_ctn(template)) {
-        return asl_made(e, tt_json_share(e->doc, template));
+        return asl_checked(e, tt_json_share(e->doc, template));
     }
     bool is_list = yyjson_mut_is_arr(template);
-    yyjson_mut_val *out = asl_made(e, is_list ? yyjson_mut_arr(e->doc) : yyjson_mut_obj(e->doc));
+    yyjson_mut_val *out = asl_checked(e, is_list ? yyjson_mut_arr(e->doc) : yyjson_mut_obj(e->doc));
     yyjson_mut_arr_foreach(template, i, count, item)
     {
-        yyjson_mut_val *val = out != NULL ? asl_fill(e, item) : NULL;
+        yyjson_mut_val *val = out != NULL ? asl_interpolate(e, item) : NULL;
         if (val == NULL || !yyjson_mut_arr_append(out, val)) {
-            return asl_made(e, NULL);
+            return asl_checked(e, NULL);
         }
     }
     yyjson_mut_obj_foreach(template, i, count, key, item)
     {
         struct tt_str name;
-        yyjson_mut_val *val = out != NULL ? fill_member(e, tt_json_mut_str_of(key), item) : NULL;
+        yyjson_mut_val *val = out != NULL ? interpolate_member(e, tt_json_mut_str_of(key), item) : NULL;
         (void)asl_is_dynamic(tt_json_mut_str_of(key), &name);
         if (val == NULL ||
             !yyjson_mut_obj_add(out, yyjson_mut_strn(e->doc, name.ptr, name.len), val)) {
-            return asl_made(e, NULL);
+            return asl_checked(e, NULL);
         }
     }
     return out;

@@ -24,9 +24,9 @@ const struct tt_json_path *asl_expression_path(const struct asl_expression *expr
 yyjson_mut_val *asl_evaluate(struct asl_eval *e, struct tt_str text);
 /* Evaluates an expression, but returns NULL without recording an error if a definite path matches
  * nothing. */
-yyjson_mut_val *asl_look_up(struct asl_eval *e, struct tt_str text);
+yyjson_mut_val *asl_lookup(struct asl_eval *e, struct tt_str text);
 /* Returns a payload template with its expressions replaced by their values. */
-yyjson_mut_val *asl_fill(struct asl_eval *e, yyjson_mut_val *template);
+yyjson_mut_val *asl_interpolate(struct asl_eval *e, yyjson_mut_val *template);
 
 /* Reports whether a template member's name ends in ".$", and sets *ret_name to the name without
  * that suffix. */

@@ -12,46 +12,46 @@ enum { RETRIERS_MAX = 4096 };
 
 /* Applies InputPath or OutputPath. An absent field selects everything, and null yields an empty
  * object. */
-static yyjson_mut_val *through(struct asl_eval *e, const struct asl_thread *t, const char *field)
+static yyjson_mut_val *apply_path(struct asl_eval *e, const struct asl_thread *t, const char *field)
 {
     yyjson_mut_val *path = tt_json_member(t->state, tt_str_c(field));
     if (path == NULL) {
         return e->input;
     }
     e->field = tt_str_c(field);
-    return yyjson_mut_is_null(path) ? asl_made(e, yyjson_mut_obj(e->doc))
+    return yyjson_mut_is_null(path) ? asl_checked(e, yyjson_mut_obj(e->doc))
                                     : asl_evaluate(e, tt_json_mut_str_of(path));
 }
 
 yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread *t)
 {
     e->input = t->input;
-    return through(e, t, "InputPath");
+    return apply_path(e, t, "InputPath");
 }
 
 bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
-                bool *ret_is_there)
+                bool *ret_is_present)
 {
     char path_field[64];
     (void)snprintf(path_field, sizeof path_field, "%sPath", field);
     yyjson_mut_val *val = tt_json_member(t->state, tt_str_c(field));
     struct tt_str path = tt_json_mut_get_str(t->state, path_field);
-    *ret_is_there = val != NULL || path.ptr != NULL;
+    *ret_is_present = val != NULL || path.ptr != NULL;
     if (val == NULL && path.ptr != NULL) {
         e->field = tt_str_c(path_field);
-        val = asl_look_up(e, path);
+        val = asl_lookup(e, path);
     }
     struct tt_str text = tt_json_mut_str_of(val);
     bool is_number = tt_json_mut_to_i64(val, ret) || (text.ptr != NULL && tt_str_to_i64(text, ret));
-    if (*ret_is_there && !is_number) {
+    if (*ret_is_present && !is_number) {
         struct tt_str shown = asl_text_of(e->arena, val, 256);
         (void)asl_fail(e, ASL_RUNTIME,
                        "The %s field refers to value %.*s which is not a valid integer: %.*s",
                        path_field, TT_STR_ARG(shown), TT_STR_ARG(path));
-    } else if (*ret_is_there && *ret < 0) {
+    } else if (*ret_is_present && *ret < 0) {
         (void)asl_fail(e, ASL_RUNTIME, "%s cannot be negative.", field);
     }
-    return *ret_is_there && !asl_has_failed(e);
+    return *ret_is_present && !asl_has_failed(e);
 }
 
 bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val)
@@ -78,7 +78,7 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
     if (assign == NULL) {
         return !asl_has_failed(e);
     }
-    yyjson_mut_val *fresh = asl_fill(e, assign);
+    yyjson_mut_val *fresh = asl_interpolate(e, assign);
     yyjson_mut_val *all = fresh != NULL ? asl_details(x) : NULL;
     if (all == NULL) {
         return false;
@@ -87,13 +87,13 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
     {
         if (tt_json_member(fresh, tt_json_mut_str_of(key)) == NULL &&
             !yyjson_mut_obj_add(all, tt_json_share(x->doc, key), tt_json_share(x->doc, val))) {
-            return asl_made(e, NULL) != NULL;
+            return asl_checked(e, NULL) != NULL;
         }
     }
     yyjson_mut_obj_foreach(fresh, i, count, key, val)
     {
         if (!yyjson_mut_obj_add(all, tt_json_share(x->doc, key), tt_json_share(x->doc, val))) {
-            return asl_made(e, NULL) != NULL;
+            return asl_checked(e, NULL) != NULL;
         }
     }
     e->field = TT_STR("Assign");
@@ -103,25 +103,25 @@ bool asl_assign(struct asl_execution *x, struct asl_thread *t, struct asl_eval *
 }
 
 /* Applies the ResultPath `path` and returns the state's input with `result` inserted. */
-static yyjson_mut_val *place_result(struct asl_eval *e, const struct asl_thread *t,
+static yyjson_mut_val *apply_result_path(struct asl_eval *e, const struct asl_thread *t,
                                     yyjson_mut_val *path, yyjson_mut_val *result)
 {
     const struct asl_expression *x = NULL;
     struct tt_str text = tt_json_mut_str_of(path);
-    struct tt_err why;
+    struct tt_err cause;
     yyjson_mut_val *out = NULL;
-    tt_err_init(&why);
+    tt_err_init(&cause);
     if (path == NULL || result == NULL) {
         return result;
     }
     if (yyjson_mut_is_null(path)) {
         return t->input;
     }
-    yyjson_mut_val *own = asl_made(e, tt_json_share(e->doc, result));
-    if (own == NULL || asl_expression_parse(e->arena, text, &x, &why) != TT_OK) {
-        return asl_fail(e, ASL_RUNTIME, "%s", tt_err_cause(&why));
+    yyjson_mut_val *own = asl_checked(e, tt_json_share(e->doc, result));
+    if (own == NULL || asl_expression_parse(e->arena, text, &x, &cause) != TT_OK) {
+        return asl_fail(e, ASL_RUNTIME, "%s", tt_err_cause(&cause));
     }
-    if (tt_json_path_put(e->doc, asl_expression_path(x), t->input, own, &out, &why) != TT_OK) {
+    if (tt_json_path_put(e->doc, asl_expression_path(x), t->input, own, &out, &cause) != TT_OK) {
         return asl_fail(e, "States.ResultPathMatchFailure",
                         "Unable to apply ReferencePath %.*s to input %.*s", TT_STR_ARG(text),
                         TT_STR_ARG(asl_text_of(e->arena, t->input, 1024)));
@@ -136,13 +136,13 @@ void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e
     yyjson_mut_val *output = NULL, *variables;
     e->input = result;
     if (selector != NULL && result != NULL) {
-        e->input = asl_fill(e, selector);
+        e->input = asl_interpolate(e, selector);
     }
     yyjson_mut_val *assign = tt_json_member(t->state, TT_STR("Assign"));
     if (e->input != NULL && asl_assign(x, t, e, assign, &variables)) {
         yyjson_mut_val *path = tt_json_member(t->state, TT_STR("ResultPath"));
-        e->input = place_result(e, t, path, e->input);
-        output = e->input != NULL ? through(e, t, "OutputPath") : NULL;
+        e->input = apply_result_path(e, t, path, e->input);
+        output = e->input != NULL ? apply_path(e, t, "OutputPath") : NULL;
     }
     e->field = t->at;
     if (output == NULL || !asl_fits(x, e, output)) {
@@ -150,7 +150,7 @@ void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e
         return;
     }
     t->scope.variables = variables;
-    asl_go(x, t, output, tt_json_mut_get_str(t->state, "Next"));
+    asl_transition(x, t, output, tt_json_mut_get_str(t->state, "Next"));
 }
 
 static void end_thread(struct asl_execution *x, struct asl_thread *t)
@@ -162,13 +162,13 @@ static void end_thread(struct asl_execution *x, struct asl_thread *t)
     if (parent != NULL) {
         t->queued = parent->ended;
         parent->ended = t;
-        asl_ready(x, parent, ASL_FAN);
+        asl_ready(x, parent, ASL_FANOUT);
     } else {
         asl_finish(x, t->has_failed ? TT_ASL_FAILED : TT_ASL_SUCCEEDED, t->error, t->cause);
     }
 }
 
-void asl_go(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
+void asl_transition(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
             struct tt_str next)
 {
     yyjson_mut_val *details = asl_details(x);
@@ -179,9 +179,9 @@ void asl_go(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *outpu
     }
     asl_state_event(x, t, "StateExited", "stateExitedEventDetails", details);
     t->input = output;
-    t->rest = NULL;
+    t->redrive = NULL;
     t->retry_count = 0;
-    t->tries = NULL;
+    t->attempts = NULL;
     t->job = (struct asl_job){.number = 0};
     if (next.ptr == NULL) {
         end_thread(x, t);
@@ -253,13 +253,13 @@ yyjson_mut_val *tt_asl_handler(yyjson_mut_val *list, struct tt_str error, size_t
     return NULL;
 }
 
-static uint64_t retry_delay_ms(struct asl_execution *x, yyjson_mut_val *retrier, uint64_t tries)
+static uint64_t retry_delay_ms(struct asl_execution *x, yyjson_mut_val *retrier, uint64_t attempts)
 {
     double rate = 2.0;
     double seconds = (double)tt_json_mut_get_i64(retrier, "IntervalSeconds", 1);
-    int64_t most = tt_json_mut_get_i64(retrier, "MaxDelaySeconds", 31622400);
+    int64_t limit = tt_json_mut_get_i64(retrier, "MaxDelaySeconds", 31622400);
     (void)tt_json_to_double(tt_json_member(retrier, TT_STR("BackoffRate")), &rate);
-    seconds = fmin(seconds * pow(rate, (double)tries), (double)most);
+    seconds = fmin(seconds * pow(rate, (double)attempts), (double)limit);
     if (tt_str_eq_c(tt_json_mut_get_str(retrier, "JitterStrategy"), "FULL")) {
         seconds *= tt_rng_unit(&x->rng);
     }
@@ -275,19 +275,19 @@ bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str erro
     if (retrier == NULL || count > RETRIERS_MAX) {
         return false;
     }
-    if (t->tries == NULL) {
-        t->tries = asl_alloc(x, count * sizeof *t->tries);
+    if (t->attempts == NULL) {
+        t->attempts = asl_alloc(x, count * sizeof *t->attempts);
     }
-    int64_t most = tt_json_mut_get_i64(retrier, "MaxAttempts", 3);
-    if (t->tries == NULL || t->tries[index] >= (uint64_t)most) {
+    int64_t limit = tt_json_mut_get_i64(retrier, "MaxAttempts", 3);
+    if (t->attempts == NULL || t->attempts[index] >= (uint64_t)limit) {
         return false;
     }
-    uint64_t delay_ms = retry_delay_ms(x, retrier, t->tries[index]);
-    t->tries[index]++;
+    uint64_t delay_ms = retry_delay_ms(x, retrier, t->attempts[index]);
+    t->attempts[index]++;
     t->retry_count++;
     t->job = (struct asl_job){.number = 0};
     t->phase = ASL_RETRY;
-    t->due_ms = x->run->moment.now_ms + delay_ms;
+    t->due_ms = x->run->env.now_ms + delay_ms;
     return true;
 }
 
@@ -312,7 +312,7 @@ static void fail_thread(struct asl_execution *x, struct asl_thread *t, struct tt
     end_thread(x, t);
 }
 
-void asl_give_up(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
+void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                  struct tt_str cause)
 {
     size_t index;
@@ -328,21 +328,21 @@ void asl_give_up(struct asl_execution *x, struct asl_thread *t, struct tt_str er
     e.input = error_value(x, error, cause);
     yyjson_mut_val *output =
         asl_assign(x, t, &e, tt_json_member(catcher, TT_STR("Assign")), &variables)
-            ? place_result(&e, t, tt_json_member(catcher, TT_STR("ResultPath")), e.input)
+            ? apply_result_path(&e, t, tt_json_member(catcher, TT_STR("ResultPath")), e.input)
             : NULL;
     if (output == NULL || !asl_fits(x, &e, output)) {
         fail_thread(x, t, e.error, e.cause);
         return;
     }
     t->scope.variables = variables;
-    asl_go(x, t, output, tt_json_mut_get_str(catcher, "Next"));
+    asl_transition(x, t, output, tt_json_mut_get_str(catcher, "Next"));
 }
 
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                struct tt_str cause)
 {
     if (!asl_retry(x, t, error)) {
-        asl_give_up(x, t, error, cause);
+        asl_catch(x, t, error, cause);
     }
 }
 

@@ -13,7 +13,7 @@ yyjson_mut_val *asl_effective_input(struct asl_eval *e, const struct asl_thread 
 /* Reads a non-negative integer from `field` or through "<field>Path"; a numeric string is accepted.
  * Returns false on error or if neither field is present, which *ret_is_present distinguishes. */
 bool asl_number(struct asl_eval *e, const struct asl_thread *t, const char *field, int64_t *ret,
-                bool *ret_is_there);
+                bool *ret_is_present);
 /* Reports whether `val` is within the size and depth limits of a payload. Records
  * States.DataLimitExceeded otherwise. */
 bool asl_fits(struct asl_execution *x, struct asl_eval *e, yyjson_mut_val *val);
@@ -29,13 +29,13 @@ void asl_leave(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e
                yyjson_mut_val *result);
 /* Exits the state with `output` unchanged and moves to `next`. Ends the thread if next.ptr is
  * NULL. */
-void asl_go(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
+void asl_transition(struct asl_execution *x, struct asl_thread *t, yyjson_mut_val *output,
             struct tt_str next);
 
 /* Schedules a retry of the failed state if a retrier allows one, and returns whether it did. */
 bool asl_retry(struct asl_execution *x, struct asl_thread *t, struct tt_str error);
 /* Passes a state's final failure to the matching catcher, or fails the thread if there is none. */
-void asl_give_up(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
+void asl_catch(struct asl_execution *x, struct asl_thread *t, struct tt_str error,
                  struct tt_str cause);
 /* Handles a state's failure: retries the state if possible, and otherwise calls asl_catch. */
 void asl_raise(struct asl_execution *x, struct asl_thread *t, struct tt_str error,

@@ -29,12 +29,12 @@ struct asl_function {
 
 static yyjson_mut_val *append(struct asl_eval *e, yyjson_mut_val *list, yyjson_mut_val *val)
 {
-    return asl_made(e, yyjson_mut_arr_append(list, val) ? list : NULL);
+    return asl_checked(e, yyjson_mut_arr_append(list, val) ? list : NULL);
 }
 
 static yyjson_mut_val *array(struct asl_eval *e, const struct arguments *args)
 {
-    yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
+    yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     for (size_t i = 0; i < args->count && out != NULL; i++) {
         out = append(e, out, tt_json_share(e->doc, args->items[i]));
     }
@@ -42,7 +42,7 @@ static yyjson_mut_val *array(struct asl_eval *e, const struct arguments *args)
 }
 
 /* Converts a number to an integer, rounding half up as Java does. */
-static bool whole(yyjson_mut_val *val, int64_t *ret)
+static bool to_integer(yyjson_mut_val *val, int64_t *ret)
 {
     double number;
     if (tt_json_mut_to_i64(val, ret)) {
@@ -55,7 +55,7 @@ static bool whole(yyjson_mut_val *val, int64_t *ret)
     return true;
 }
 
-static yyjson_mut_val *not_whole(struct asl_eval *e, const struct arguments *args, const char *what)
+static yyjson_mut_val *fail_argument(struct asl_eval *e, const struct arguments *args, const char *what)
 {
     return asl_fail(e, ASL_INTRINSIC, "%s: %s", args->function->name, what);
 }
@@ -63,10 +63,10 @@ static yyjson_mut_val *not_whole(struct asl_eval *e, const struct arguments *arg
 static yyjson_mut_val *array_partition(struct asl_eval *e, const struct arguments *args)
 {
     int64_t size;
-    if (!whole(args->items[1], &size) || size < 1) {
-        return not_whole(e, args, "the chunk size must be a positive integer");
+    if (!to_integer(args->items[1], &size) || size < 1) {
+        return fail_argument(e, args, "the chunk size must be a positive integer");
     }
-    yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
+    yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     yyjson_mut_val *part = NULL;
     size_t i, count;
     yyjson_mut_val *item;
@@ -88,11 +88,11 @@ static bool contains(struct asl_eval *e, yyjson_mut_val *list, yyjson_mut_val *v
 {
     size_t i, count;
     yyjson_mut_val *item;
-    size_t price = asl_count(val, e->budget);
+    size_t cost = asl_count(val, e->budget);
     yyjson_mut_arr_foreach(list, i, count, item)
     {
         int order;
-        if (!asl_spend(e, price)) {
+        if (!asl_spend(e, cost)) {
             return false;
         }
         if (tt_json_equal(item, val) || (tt_json_compare(item, val, &order) && order == 0)) {
@@ -104,12 +104,12 @@ static bool contains(struct asl_eval *e, yyjson_mut_val *list, yyjson_mut_val *v
 
 static yyjson_mut_val *array_contains(struct asl_eval *e, const struct arguments *args)
 {
-    return asl_made(e, yyjson_mut_bool(e->doc, contains(e, args->items[0], args->items[1])));
+    return asl_checked(e, yyjson_mut_bool(e->doc, contains(e, args->items[0], args->items[1])));
 }
 
 static yyjson_mut_val *array_unique(struct asl_eval *e, const struct arguments *args)
 {
-    yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
+    yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     size_t i, count;
     yyjson_mut_val *item;
     yyjson_mut_arr_foreach(args->items[0], i, count, item)
@@ -124,11 +124,11 @@ static yyjson_mut_val *array_unique(struct asl_eval *e, const struct arguments *
 static yyjson_mut_val *array_range(struct asl_eval *e, const struct arguments *args)
 {
     int64_t first, last, step;
-    if (!whole(args->items[0], &first) || !whole(args->items[1], &last) ||
-        !whole(args->items[2], &step) || step == 0) {
-        return not_whole(e, args, "the arguments must be integers and the step nonzero");
+    if (!to_integer(args->items[0], &first) || !to_integer(args->items[1], &last) ||
+        !to_integer(args->items[2], &step) || step == 0) {
+        return fail_argument(e, args, "the arguments must be integers and the step nonzero");
     }
-    yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
+    yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     for (int64_t at = first, i = 0; out != NULL && (step > 0 ? at <= last : at >= last); i++) {
         if (i == RANGE_MAX) {
             return asl_fail(e, ASL_INTRINSIC, "States.ArrayRange: more than %d elements",
@@ -145,16 +145,16 @@ static yyjson_mut_val *array_range(struct asl_eval *e, const struct arguments *a
 static yyjson_mut_val *array_get_item(struct asl_eval *e, const struct arguments *args)
 {
     int64_t index;
-    if (!whole(args->items[1], &index) || index < 0) {
-        return not_whole(e, args, "the index must be a non-negative integer");
+    if (!to_integer(args->items[1], &index) || index < 0) {
+        return fail_argument(e, args, "the index must be a non-negative integer");
     }
     yyjson_mut_val *item = yyjson_mut_arr_get(args->items[0], (size_t)index);
-    return asl_made(e, item != NULL ? tt_json_share(e->doc, item) : yyjson_mut_null(e->doc));
+    return asl_checked(e, item != NULL ? tt_json_share(e->doc, item) : yyjson_mut_null(e->doc));
 }
 
 static yyjson_mut_val *array_length(struct asl_eval *e, const struct arguments *args)
 {
-    return asl_made(e, yyjson_mut_uint(e->doc, yyjson_mut_arr_size(args->items[0])));
+    return asl_checked(e, yyjson_mut_uint(e->doc, yyjson_mut_arr_size(args->items[0])));
 }
 
 /* ---- strings ---- */
@@ -168,7 +168,7 @@ static yyjson_mut_val *base64_encode(struct asl_eval *e, const struct arguments 
     }
     char *out = tt_arena_alloc(e->arena, tt_base64_encoded_size(text.len) + 1);
     if (out == NULL) {
-        return asl_made(e, NULL);
+        return asl_checked(e, NULL);
     }
     return asl_string(e, tt_str(out, tt_base64_encode(text.ptr, text.len, out)));
 }
@@ -178,7 +178,7 @@ static yyjson_mut_val *base64_decode(struct asl_eval *e, const struct arguments 
     struct tt_str text = tt_json_mut_str_of(args->items[0]);
     char *out = tt_arena_alloc(e->arena, text.len + 1);
     if (out == NULL) {
-        return asl_made(e, NULL);
+        return asl_checked(e, NULL);
     }
     ptrdiff_t size = text.len <= ENCODED_MAX ? tt_base64_decode(text, out, text.len + 1) : -1;
     if (size < 0 || !tt_utf8_valid(tt_str(out, (size_t)size)) ||
@@ -220,7 +220,7 @@ static yyjson_mut_val *string_split(struct asl_eval *e, const struct arguments *
 {
     struct tt_str text = tt_json_mut_str_of(args->items[0]);
     struct tt_str separators = tt_json_mut_str_of(args->items[1]);
-    yyjson_mut_val *out = asl_made(e, yyjson_mut_arr(e->doc));
+    yyjson_mut_val *out = asl_checked(e, yyjson_mut_arr(e->doc));
     size_t begin = 0;
     if (separators.len > 0 && !asl_spend(e, text.len)) {
         return NULL;
@@ -303,14 +303,14 @@ static yyjson_mut_val *string_to_json(struct asl_eval *e, const struct arguments
 {
     struct tt_str text = tt_str_trim(tt_json_mut_str_of(args->items[0]));
     yyjson_mut_doc *doc = NULL;
-    struct tt_issues repeated; /* the last duplicate member wins */
+    struct tt_issues duplicates; /* the last duplicate member wins */
     struct tt_err err;
     tt_err_init(&err);
-    tt_issues_init(&repeated, e->arena);
+    tt_issues_init(&duplicates, e->arena);
     if (text.len == 0) {
-        return asl_made(e, yyjson_mut_null(e->doc));
+        return asl_checked(e, yyjson_mut_null(e->doc));
     }
-    if (tt_json_parse(e->arena, text, TT_JSON_DUPLICATES_REPORT, &repeated, &doc, &err) != TT_OK) {
+    if (tt_json_parse(e->arena, text, TT_JSON_DUPLICATES_REPORT, &duplicates, &doc, &err) != TT_OK) {
         return asl_fail(e, ASL_INTRINSIC, "States.StringToJson: %s", tt_err_cause(&err));
     }
     return yyjson_mut_doc_get_root(doc);
@@ -332,7 +332,7 @@ static yyjson_mut_val *json_merge(struct asl_eval *e, const struct arguments *ar
     if (yyjson_mut_is_true(args->items[2])) {
         return asl_fail(e, ASL_INTRINSIC, "States.JsonMerge: only shallow merging (false) is supported");
     }
-    yyjson_mut_val *out = asl_made(e, yyjson_mut_obj(e->doc));
+    yyjson_mut_val *out = asl_checked(e, yyjson_mut_obj(e->doc));
     for (size_t from = 0; from < 2 && out != NULL; from++) {
         size_t i, count;
         yyjson_mut_val *key, *item;
@@ -342,7 +342,7 @@ static yyjson_mut_val *json_merge(struct asl_eval *e, const struct arguments *ar
                 from == 0 && tt_json_member(args->items[1], tt_json_mut_str_of(key)) != NULL;
             if (!is_hidden &&
                 !yyjson_mut_obj_add(out, tt_json_share(e->doc, key), tt_json_share(e->doc, item))) {
-                return asl_made(e, NULL);
+                return asl_checked(e, NULL);
             }
         }
     }
@@ -356,24 +356,24 @@ static yyjson_mut_val *math_random(struct asl_eval *e, const struct arguments *a
     struct tt_rng *rng = e->rng;
     if (!tt_json_mut_to_i64(args->items[0], &first) || !tt_json_mut_to_i64(args->items[1], &end) ||
         first >= end) {
-        return not_whole(e, args, "the arguments must be two integers, the smaller one first");
+        return fail_argument(e, args, "the arguments must be two integers, the smaller one first");
     }
-    if (args->count > 2 && whole(args->items[2], &seed)) {
+    if (args->count > 2 && to_integer(args->items[2], &seed)) {
         tt_rng_seed(&seeded, (uint64_t)seed);
         rng = &seeded;
     }
     uint64_t offset = tt_rng_below(rng, (uint64_t)end - (uint64_t)first);
-    return asl_made(e, yyjson_mut_sint(e->doc, (int64_t)((uint64_t)first + offset)));
+    return asl_checked(e, yyjson_mut_sint(e->doc, (int64_t)((uint64_t)first + offset)));
 }
 
 static yyjson_mut_val *math_add(struct asl_eval *e, const struct arguments *args)
 {
     int64_t a, b, sum;
-    if (!whole(args->items[0], &a) || !whole(args->items[1], &b) ||
+    if (!to_integer(args->items[0], &a) || !to_integer(args->items[1], &b) ||
         __builtin_add_overflow(a, b, &sum)) {
-        return not_whole(e, args, "the numbers or their sum are out of range");
+        return fail_argument(e, args, "the numbers or their sum are out of range");
     }
-    return asl_made(e, yyjson_mut_sint(e->doc, sum));
+    return asl_checked(e, yyjson_mut_sint(e->doc, sum));
 }
 
 static yyjson_mut_val *uuid(struct asl_eval *e, const struct arguments *args)
@@ -471,10 +471,10 @@ bool asl_function_takes(const struct asl_function *function, size_t index, yyjso
 
 bool asl_function_takes_count(const struct asl_function *function, size_t count)
 {
-    size_t most = fixed_count(function);
-    char end = function->types[most];
-    size_t least = end != '\0' ? most - 1 : most;
-    return count >= least && (end == '+' || count <= most);
+    size_t max = fixed_count(function);
+    char end = function->types[max];
+    size_t min = end != '\0' ? max - 1 : max;
+    return count >= min && (end == '+' || count <= max);
 }
 
 yyjson_mut_val *asl_function_call(struct asl_eval *e, const struct asl_function *function,

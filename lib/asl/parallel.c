@@ -14,27 +14,27 @@ static bool is_distributed(const struct asl_thread *t)
     return tt_str_eq_c(tt_json_mut_get_str(processor, "ProcessorConfig.Mode"), "DISTRIBUTED");
 }
 
-static void begin(struct asl_execution *x, struct asl_thread *t, size_t count, size_t concurrency)
+static void start_fanout(struct asl_execution *x, struct asl_thread *t, size_t count, size_t concurrency)
 {
-    t->rest = NULL;
-    t->fan = (struct asl_fan){
+    t->redrive = NULL;
+    t->fanout = (struct asl_fanout){
         .count = count,
         .concurrency = concurrency > 0 ? concurrency : count,
         .outputs = asl_alloc(x, (count + 1) * sizeof(yyjson_mut_val *)),
     };
-    asl_ready(x, t, ASL_FAN);
+    asl_ready(x, t, ASL_FANOUT);
 }
 
-static struct asl_thread *begin_thread(struct asl_execution *x, struct asl_thread *t,
+static struct asl_thread *start_thread(struct asl_execution *x, struct asl_thread *t,
                                        yyjson_mut_val *input)
 {
-    struct asl_thread *kid = asl_thread_new(x, t, t->fan.begun++);
-    if (kid != NULL) {
-        kid->input = input;
-        kid->at = tt_json_mut_get_str(kid->machine, "StartAt");
-        asl_ready(x, kid, ASL_ENTER);
+    struct asl_thread *child = asl_thread_new(x, t, t->fanout.started++);
+    if (child != NULL) {
+        child->input = input;
+        child->at = tt_json_mut_get_str(child->machine, "StartAt");
+        asl_ready(x, child, ASL_ENTER);
     }
-    return kid;
+    return child;
 }
 
 void asl_run_parallel(struct asl_execution *x, struct asl_thread *t)
@@ -44,7 +44,7 @@ void asl_run_parallel(struct asl_execution *x, struct asl_thread *t)
     yyjson_mut_val *parameters = tt_json_member(t->state, TT_STR("Parameters"));
     e.input = asl_effective_input(&e, t);
     if (parameters != NULL && e.input != NULL) {
-        e.input = asl_fill(&e, parameters);
+        e.input = asl_interpolate(&e, parameters);
     }
     if (e.input == NULL) {
         asl_raise_eval(x, t, &e);
@@ -52,8 +52,8 @@ void asl_run_parallel(struct asl_execution *x, struct asl_thread *t)
     }
     asl_event(x, t, "ParallelStateStarted", NULL, NULL);
     size_t count = yyjson_mut_arr_size(tt_json_member(t->state, TT_STR("Branches")));
-    begin(x, t, count, count);
-    while (t->fan.begun < count && begin_thread(x, t, e.input) != NULL) {
+    start_fanout(x, t, count, count);
+    while (t->fanout.started < count && start_thread(x, t, e.input) != NULL) {
     }
 }
 
@@ -67,14 +67,14 @@ static bool percentage(struct asl_eval *e, const struct asl_thread *t, double *r
     yyjson_mut_doc *doc = NULL;
     *ret = 0;
     if (path.ptr != NULL) {
-        val = asl_look_up(e, path);
+        val = asl_lookup(e, path);
     }
     if (val == NULL && path.ptr == NULL) {
         return true;
     }
     struct tt_str shown = asl_text_of(e->arena, val, 256);
     if (yyjson_mut_is_str(val) &&
-        tt_json_parse(e->arena, tt_json_mut_str_of(val), TT_JSON_DUPLICATES_REFUSE, NULL, &doc,
+        tt_json_parse(e->arena, tt_json_mut_str_of(val), TT_JSON_DUPLICATES_REJECT, NULL, &doc,
                       NULL) == TT_OK) {
         val = yyjson_mut_doc_get_root(doc);
     }
@@ -91,17 +91,17 @@ static bool percentage(struct asl_eval *e, const struct asl_thread *t, double *r
 
 /* Reports whether `failed` item failures are tolerated. Returns false if a threshold cannot be
  * evaluated. */
-static bool bears(struct asl_eval *e, const struct asl_thread *t, size_t failed)
+static bool tolerates(struct asl_eval *e, const struct asl_thread *t, size_t failed)
 {
     int64_t count = 0;
-    bool is_there;
+    bool is_present;
     double percent;
-    (void)asl_number(e, t, "ToleratedFailureCount", &count, &is_there);
+    (void)asl_number(e, t, "ToleratedFailureCount", &count, &is_present);
     if (asl_has_failed(e) || !percentage(e, t, &percent)) {
         return false;
     }
     return failed == 0 || (int64_t)failed <= count ||
-           (double)failed * 100 <= percent * (double)t->fan.count;
+           (double)failed * 100 <= percent * (double)t->fanout.count;
 }
 
 /* Computes the Map's items and finds the next one to start. */
@@ -109,83 +109,83 @@ static bool find_items(struct asl_eval *e, struct asl_thread *t)
 {
     struct tt_str path = tt_json_mut_get_str(t->state, "ItemsPath");
     e->input = asl_effective_input(e, t);
-    t->fan.input = e->input;
+    t->fanout.input = e->input;
     e->field = TT_STR("ItemsPath");
-    t->fan.items = e->input != NULL && path.ptr != NULL ? asl_evaluate(e, path) : e->input;
-    if (t->fan.items != NULL && !yyjson_mut_is_arr(t->fan.items)) {
-        struct tt_str shown = asl_text_of(e->arena, t->fan.items, 1024);
+    t->fanout.items = e->input != NULL && path.ptr != NULL ? asl_evaluate(e, path) : e->input;
+    if (t->fanout.items != NULL && !yyjson_mut_is_arr(t->fanout.items)) {
+        struct tt_str shown = asl_text_of(e->arena, t->fanout.items, 1024);
         (void)asl_fail(e, ASL_RUNTIME,
                        "Reference path \"%.*s\" must point to array, but it is %.*s",
                        TT_STR_ARG(path.ptr != NULL ? path : TT_STR("$")), TT_STR_ARG(shown));
     }
-    t->fan.item = t->fan.items != NULL ? yyjson_mut_arr_get(t->fan.items, t->fan.begun) : NULL;
+    t->fanout.item = t->fanout.items != NULL ? yyjson_mut_arr_get(t->fanout.items, t->fanout.started) : NULL;
     return !asl_has_failed(e);
 }
 
-static void iteration_event(struct asl_execution *x, struct asl_thread *t, struct asl_thread *kid,
+static void iteration_event(struct asl_execution *x, struct asl_thread *t, struct asl_thread *child,
                             const char *type, const char *details_key)
 {
     yyjson_mut_val *details = asl_details(x);
     asl_put_str(x, details, "name", t->at);
-    asl_put_u64(x, details, "index", kid->index);
-    asl_event(x, kid, type, details_key, details);
+    asl_put_u64(x, details, "index", child->index);
+    asl_event(x, child, type, details_key, details);
 }
 
 /* Adds an estimate of the thread's saved size (see save.c) to the execution's total. */
-static void hold(struct asl_execution *x, struct asl_thread *kid)
+static void hold(struct asl_execution *x, struct asl_thread *child)
 {
-    size_t most = x->run->limits->payload_size_max;
-    bool has_item = x->run->machine->uses_context && kid->item != NULL;
-    kid->held = THREAD_SIZE + (kid->input != x->input ? asl_size(kid->input, most, 1) : 0) +
-                (has_item ? asl_size(kid->item, most, 1) : 0);
-    x->held += kid->held;
+    size_t limit = x->run->limits->payload_size_max;
+    bool has_item = x->run->machine->uses_context && child->item != NULL;
+    child->held = THREAD_SIZE + (child->input != x->input ? asl_size(child->input, limit, 1) : 0) +
+                (has_item ? asl_size(child->item, limit, 1) : 0);
+    x->held += child->held;
 }
 
-static void release(struct asl_execution *x, struct asl_thread *kid)
+static void release(struct asl_execution *x, struct asl_thread *child)
 {
-    TT_ASSERT(x->held >= kid->held);
-    x->held -= kid->held;
-    kid->held = 0;
+    TT_ASSERT(x->held >= child->held);
+    x->held -= child->held;
+    child->held = 0;
 }
 
 /* Reports whether another item may start. Running items must fit in the saved state together with
  * the outputs of the others, but one item may always run. */
-static bool has_room(const struct asl_execution *x, const struct asl_fan *fan)
+static bool has_capacity(const struct asl_execution *x, const struct asl_fanout *fanout)
 {
-    size_t running = fan->begun - fan->done;
-    return fan->begun < fan->count && running < fan->concurrency &&
+    size_t running = fanout->started - fanout->done;
+    return fanout->started < fanout->count && running < fanout->concurrency &&
            (running == 0 || x->held < x->run->limits->state_size_max / 2);
 }
 
-static bool begin_item(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e)
+static bool start_item(struct asl_execution *x, struct asl_thread *t, struct asl_eval *e)
 {
     yyjson_mut_val *selector = tt_json_member(t->state, TT_STR("ItemSelector"));
-    yyjson_mut_val *item = t->fan.item;
+    yyjson_mut_val *item = t->fanout.item;
     yyjson_mut_val *input = item;
     if (item == NULL) {
         return asl_fail(e, ASL_RUNTIME, "The items of the Map state changed during the execution") != NULL;
     }
     selector = selector != NULL ? selector : tt_json_member(t->state, TT_STR("Parameters"));
     if (selector != NULL) {
-        e->input = t->fan.input;
-        asl_eval_item(x, e, t->fan.begun, item);
-        input = asl_fill(e, selector);
+        e->input = t->fanout.input;
+        asl_eval_item(x, e, t->fanout.started, item);
+        input = asl_interpolate(e, selector);
     }
-    struct asl_thread *kid = input != NULL ? begin_thread(x, t, input) : NULL;
-    if (kid == NULL) {
+    struct asl_thread *child = input != NULL ? start_thread(x, t, input) : NULL;
+    if (child == NULL) {
         return false;
     }
-    kid->item = item;
-    kid->is_quiet = t->is_quiet || is_distributed(t);
-    hold(x, kid);
-    t->fan.item = t->fan.begun < t->fan.count ? item->next : NULL;
-    iteration_event(x, t, kid, "MapIterationStarted", "mapIterationStartedEventDetails");
+    child->item = item;
+    child->is_quiet = t->is_quiet || is_distributed(t);
+    hold(x, child);
+    t->fanout.item = t->fanout.started < t->fanout.count ? item->next : NULL;
+    iteration_event(x, t, child, "MapIterationStarted", "mapIterationStartedEventDetails");
     return true;
 }
 
 /* Emits a StateAborted event for the state types that can be interrupted. The event has no
  * successor. */
-static void tell_aborted(struct asl_execution *x, struct asl_thread *t)
+static void emit_aborted(struct asl_execution *x, struct asl_thread *t)
 {
     uint64_t last_event = t->last_event;
     if (asl_is(t, "Task") || asl_is(t, "Wait") || asl_is(t, "Map") || asl_is(t, "Parallel")) {
@@ -196,134 +196,134 @@ static void tell_aborted(struct asl_execution *x, struct asl_thread *t)
 
 /* Aborts a thread and its descendants. `cause_event` is the ID of the event that caused the
  * abort. */
-static void abort_thread(struct asl_execution *x, struct asl_thread *t, uint64_t why)
+static void abort_thread(struct asl_execution *x, struct asl_thread *t, uint64_t cause_event)
 {
     bool has_ended = t->phase == ASL_ENDED && !t->has_failed;
-    for (struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
-        abort_thread(x, kid, why);
+    for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
+        abort_thread(x, child, cause_event);
     }
     if (t->phase == ASL_TASK) {
         asl_cancel_task(x, t);
     }
     release(x, t);
-    t->last_event = why;
+    t->last_event = cause_event;
     if (t->phase != ASL_ENTER && !has_ended) {
-        tell_aborted(x, t);
+        emit_aborted(x, t);
     }
     if (!has_ended && asl_is(t->parent, "Map")) {
         iteration_event(x, t->parent, t, "MapIterationAborted", "mapIterationAbortedEventDetails");
     }
-    t->phase = has_ended ? ASL_ENDED : ASL_GONE;
+    t->phase = has_ended ? ASL_ENDED : ASL_ABORTED;
     t->due_ms = 0;
 }
 
 /* Ends the fan-out and keeps its progress in case the execution fails and is redriven. */
-static void end_fan(struct asl_execution *x, struct asl_thread *t)
+static void end_fanout(struct asl_execution *x, struct asl_thread *t)
 {
-    t->rest = asl_alloc(x, sizeof *t->rest);
-    if (t->rest != NULL) {
-        *t->rest = (struct asl_rest){.fan = t->fan, .kids = t->kids};
+    t->redrive = asl_alloc(x, sizeof *t->redrive);
+    if (t->redrive != NULL) {
+        *t->redrive = (struct asl_redrive){.fanout = t->fanout, .children = t->children};
     }
-    t->fan = (struct asl_fan){.count = 0};
-    t->kids = NULL;
+    t->fanout = (struct asl_fanout){.count = 0};
+    t->children = NULL;
     t->ended = NULL;
 }
 
 static void drop_threads(struct asl_execution *x, struct asl_thread *t)
 {
-    for (struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
-        abort_thread(x, kid, t->last_event);
+    for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
+        abort_thread(x, child, t->last_event);
     }
-    end_fan(x, t);
+    end_fanout(x, t);
 }
 
 /* Reports whether another item may start in this step. Starting an item emits events, so items
  * beyond the step's event limit are deferred. */
-static bool may_begin(struct asl_execution *x, const struct asl_fan *fan)
+static bool may_start(struct asl_execution *x, const struct asl_fanout *fanout)
 {
-    bool is_over = x->told_size >= x->run->limits->told_size_max && fan->begun > fan->done;
-    bool may = has_room(x, fan);
-    x->is_cut = x->is_cut || (may && is_over);
-    return may && !is_over;
+    bool is_over = x->events_size >= x->run->limits->events_size_max && fanout->started > fanout->done;
+    bool is_allowed = has_capacity(x, fanout);
+    x->is_deferred = x->is_deferred || (is_allowed && is_over);
+    return is_allowed && !is_over;
 }
 
 /* Starts as many items as allowed. Returns false on failure. */
-static bool begin_items(struct asl_execution *x, struct asl_thread *t)
+static bool start_items(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_eval e;
-    struct asl_fan *fan = &t->fan;
-    if (!may_begin(x, fan)) {
+    struct asl_fanout *fanout = &t->fanout;
+    if (!may_start(x, fanout)) {
         return true;
     }
     asl_eval_init(x, t, &e);
-    bool is_good = fan->input != NULL || find_items(&e, t);
-    while (is_good && may_begin(x, fan)) {
+    bool ok = fanout->input != NULL || find_items(&e, t);
+    while (ok && may_start(x, fanout)) {
         e.budget = x->run->limits->budget;
-        is_good = begin_item(x, t, &e);
+        ok = start_item(x, t, &e);
     }
-    if (!is_good) {
+    if (!ok) {
         drop_threads(x, t);
         asl_raise_eval(x, t, &e);
     }
-    return is_good;
+    return ok;
 }
 
 void asl_run_map(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_eval e;
     int64_t concurrency = 0;
-    bool is_there;
+    bool is_present;
     asl_eval_init(x, t, &e);
-    t->fan = (struct asl_fan){.count = 0};
+    t->fanout = (struct asl_fanout){.count = 0};
     if (find_items(&e, t)) {
-        e.input = t->fan.input;
-        (void)asl_number(&e, t, "MaxConcurrency", &concurrency, &is_there);
+        e.input = t->fanout.input;
+        (void)asl_number(&e, t, "MaxConcurrency", &concurrency, &is_present);
     }
     if (asl_has_failed(&e)) {
         asl_raise_eval(x, t, &e);
         return;
     }
-    size_t count = yyjson_mut_arr_size(t->fan.items);
+    size_t count = yyjson_mut_arr_size(t->fanout.items);
     yyjson_mut_val *details = asl_details(x);
     asl_put_u64(x, details, "length", count);
     asl_event(x, t, "MapStateStarted", "mapStateStartedEventDetails", details);
-    if (!bears(&e, t, 0)) {
+    if (!tolerates(&e, t, 0)) {
         asl_raise_eval(x, t, &e);
         return;
     }
-    begin(x, t, count, (size_t)concurrency);
+    start_fanout(x, t, count, (size_t)concurrency);
     if (is_distributed(t)) {
         asl_event(x, t, "MapRunStarted", NULL, NULL);
     }
 }
 
-void asl_look_for_room(struct asl_execution *x, struct asl_thread *t)
+void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t)
 {
-    for (struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
+    for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
         if (asl_is(t, "Map")) {
-            hold(x, kid);
+            hold(x, child);
         }
-        asl_look_for_room(x, kid);
+        asl_schedule_maps(x, child);
     }
-    if (t->kids != NULL && asl_is(t, "Map") && has_room(x, &t->fan)) {
-        asl_ready(x, t, ASL_FAN);
+    if (t->children != NULL && asl_is(t, "Map") && has_capacity(x, &t->fanout)) {
+        asl_ready(x, t, ASL_FANOUT);
     }
 }
 
 /* ---- completion ---- */
 
 /* Fails the state because of `child`, which has already been unlinked from its siblings. */
-static void fail_fan(struct asl_execution *x, struct asl_thread *t, struct asl_thread *kid,
+static void fail_fanout(struct asl_execution *x, struct asl_thread *t, struct asl_thread *child,
                      struct tt_str error, struct tt_str cause)
 {
     drop_threads(x, t);
-    if (t->rest != NULL) { /* a redrive must run it again */
-        asl_thread_add(&t->rest->kids, kid);
-        t->rest->fan.done--;
-        t->rest->fan.failed--;
+    if (t->redrive != NULL) { /* a redrive must run it again */
+        asl_thread_add(&t->redrive->children, child);
+        t->redrive->fanout.done--;
+        t->redrive->fanout.failed--;
     }
     if (asl_is(t, "Map")) {
-        tell_aborted(x, kid);
+        emit_aborted(x, child);
     }
     if (asl_retry(x, t, error)) {
         return;
@@ -332,41 +332,41 @@ static void fail_fan(struct asl_execution *x, struct asl_thread *t, struct asl_t
         asl_event(x, t, "MapRunFailed", NULL, NULL);
     }
     asl_state_event(x, t, "StateFailed", NULL, NULL);
-    asl_give_up(x, t, error, cause);
+    asl_catch(x, t, error, cause);
 }
 
 /* Collects a finished child. Returns false if that fails the state. */
-static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_thread *kid)
+static bool collect(struct asl_execution *x, struct asl_thread *t, struct asl_thread *child)
 {
     bool is_map = asl_is(t, "Map");
-    bool is_alone = is_map && is_distributed(t);
-    uint64_t last_event = kid->last_event;
+    bool is_isolated = is_map && is_distributed(t);
+    uint64_t last_event = child->last_event;
     struct asl_eval e;
-    if (is_map && !is_alone) {
-        iteration_event(x, t, kid, kid->has_failed ? "MapIterationFailed" : "MapIterationSucceeded",
-                        kid->has_failed ? "mapIterationFailedEventDetails"
+    if (is_map && !is_isolated) {
+        iteration_event(x, t, child, child->has_failed ? "MapIterationFailed" : "MapIterationSucceeded",
+                        child->has_failed ? "mapIterationFailedEventDetails"
                                         : "mapIterationSucceededEventDetails");
     }
-    asl_thread_remove(kid);
-    release(x, kid);
-    t->fan.done++;
-    if (!kid->has_failed && t->fan.done == t->fan.count) {
-        last_event = kid->last_event; /* only the last child's end event has a successor */
+    asl_thread_remove(child);
+    release(x, child);
+    t->fanout.done++;
+    if (!child->has_failed && t->fanout.done == t->fanout.count) {
+        last_event = child->last_event; /* only the last child's end event has a successor */
     }
-    kid->last_event = last_event;
-    t->last_event = kid->has_failed || last_event > t->last_event ? last_event : t->last_event;
-    if (!kid->has_failed) {
-        t->fan.outputs[kid->index] = kid->input;
+    child->last_event = last_event;
+    t->last_event = child->has_failed || last_event > t->last_event ? last_event : t->last_event;
+    if (!child->has_failed) {
+        t->fanout.outputs[child->index] = child->input;
         return true;
     }
-    t->fan.failed++;
-    if (!is_alone) {
-        fail_fan(x, t, kid, kid->error, kid->cause);
+    t->fanout.failed++;
+    if (!is_isolated) {
+        fail_fanout(x, t, child, child->error, child->cause);
         return false;
     }
     asl_eval_init(x, t, &e);
-    if (!bears(&e, t, t->fan.failed)) {
-        fail_fan(x, t, kid, TT_STR("States.ExceedToleratedFailureThreshold"),
+    if (!tolerates(&e, t, t->fanout.failed)) {
+        fail_fanout(x, t, child, TT_STR("States.ExceedToleratedFailureThreshold"),
                  TT_STR("The specified tolerated failure threshold was exceeded"));
         return false;
     }
@@ -377,10 +377,10 @@ static struct asl_thread *take_ended(struct asl_thread *t)
 {
     struct asl_thread *in_order = NULL;
     while (t->ended != NULL) {
-        struct asl_thread *kid = t->ended;
-        t->ended = kid->queued;
-        kid->queued = in_order;
-        in_order = kid;
+        struct asl_thread *child = t->ended;
+        t->ended = child->queued;
+        child->queued = in_order;
+        in_order = child;
     }
     return in_order;
 }
@@ -389,8 +389,8 @@ static void finish(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_eval e;
     yyjson_mut_val *result = yyjson_mut_arr(x->doc);
-    for (size_t i = 0; i < t->fan.count; i++) {
-        yyjson_mut_val *output = t->fan.outputs[i];
+    for (size_t i = 0; i < t->fanout.count; i++) {
+        yyjson_mut_val *output = t->fanout.outputs[i];
         if (output != NULL && !yyjson_mut_arr_append(result, tt_json_share(x->doc, output))) {
             x->is_full = true;
             return;
@@ -404,64 +404,64 @@ static void finish(struct asl_execution *x, struct asl_thread *t)
         asl_event(x, t, "MapStateSucceeded", NULL, NULL);
         t->last_event = last_event; /* this event has no successor */
     }
-    end_fan(x, t);
+    end_fanout(x, t);
     asl_eval_init(x, t, &e);
     asl_leave(x, t, &e, result);
 }
 
-void asl_resume_fan(struct asl_execution *x, struct asl_thread *t)
+void asl_resume_fanout(struct asl_execution *x, struct asl_thread *t)
 {
-    if (t->phase != ASL_FAN) {
+    if (t->phase != ASL_FANOUT) {
         return; /* already in the ready queue */
     }
-    for (struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
-        kid->last_event = t->last_event;
-        asl_resume_fan(x, kid);
+    for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
+        child->last_event = t->last_event;
+        asl_resume_fanout(x, child);
     }
-    asl_ready(x, t, ASL_FAN);
+    asl_ready(x, t, ASL_FANOUT);
 }
 
 void asl_rewind(struct asl_thread *t)
 {
     struct asl_thread *next;
-    if (t->rest != NULL) {
-        t->fan = t->rest->fan;
-        t->kids = t->rest->kids;
-        t->rest = NULL;
+    if (t->redrive != NULL) {
+        t->fanout = t->redrive->fanout;
+        t->children = t->redrive->children;
+        t->redrive = NULL;
     }
-    for (struct asl_thread *kid = t->kids; kid != NULL; kid = next) {
-        next = kid->next;
-        if (kid->phase == ASL_ENDED && !kid->has_failed) {
-            t->fan.outputs[kid->index] = kid->input;
-            t->fan.done++;
-            asl_thread_remove(kid);
+    for (struct asl_thread *child = t->children; child != NULL; child = next) {
+        next = child->next;
+        if (child->phase == ASL_ENDED && !child->has_failed) {
+            t->fanout.outputs[child->index] = child->input;
+            t->fanout.done++;
+            asl_thread_remove(child);
         } else {
-            asl_rewind(kid);
+            asl_rewind(child);
         }
     }
-    t->phase = t->fan.outputs != NULL ? ASL_FAN : ASL_ENTER;
+    t->phase = t->fanout.outputs != NULL ? ASL_FANOUT : ASL_ENTER;
     t->due_ms = 0;
     t->retry_count = 0;
-    t->tries = NULL;
+    t->attempts = NULL;
     t->has_failed = false;
 }
 
-void asl_go_on_fan(struct asl_execution *x, struct asl_thread *t)
+void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_thread *next;
-    if (t->fan.outputs == NULL) {
+    if (t->fanout.outputs == NULL) {
         return; /* is_full */
     }
-    for (struct asl_thread *kid = take_ended(t); kid != NULL; kid = next) {
-        next = kid->queued;
-        if (!collect(x, t, kid)) {
+    for (struct asl_thread *child = take_ended(t); child != NULL; child = next) {
+        next = child->queued;
+        if (!collect(x, t, child)) {
             return;
         }
     }
-    if (asl_is(t, "Map") && !begin_items(x, t)) {
+    if (asl_is(t, "Map") && !start_items(x, t)) {
         return;
     }
-    if (t->fan.done == t->fan.count) {
+    if (t->fanout.done == t->fanout.count) {
         finish(x, t);
     }
 }

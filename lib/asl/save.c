@@ -35,33 +35,33 @@ static void write_job(struct tt_json_writer *w, const struct asl_job *job)
     put_str(w, "token", job->token);
     put_number(w, "deadline", job->deadline_ms);
     put_number(w, "heartbeat", job->heartbeat_ms);
-    put_number(w, "silent", job->silent_ms);
+    put_number(w, "silent", job->heartbeat_due_ms);
 }
 
-static void write_fan(struct tt_json_writer *w, const struct asl_fan *fan)
+static void write_fanout(struct tt_json_writer *w, const struct asl_fanout *fanout)
 {
-    tt_json_u64(w, "count", fan->count);
-    put_number(w, "begun", fan->begun);
-    put_number(w, "done", fan->done);
-    put_number(w, "failed", fan->failed);
-    put_number(w, "concurrency", fan->concurrency);
+    tt_json_u64(w, "count", fanout->count);
+    put_number(w, "begun", fanout->started);
+    put_number(w, "done", fanout->done);
+    put_number(w, "failed", fanout->failed);
+    put_number(w, "concurrency", fanout->concurrency);
     tt_json_array(w, "outputs");
-    for (size_t i = 0; i < fan->begun; i++) {
-        if (fan->outputs[i] != NULL) {
+    for (size_t i = 0; i < fanout->started; i++) {
+        if (fanout->outputs[i] != NULL) {
             tt_json_u64(w, NULL, i);
-            put_value(w, NULL, fan->outputs[i]);
+            put_value(w, NULL, fanout->outputs[i]);
         }
     }
     tt_json_array_end(w);
 }
 
-static void write_tries(struct tt_json_writer *w, const struct asl_thread *t)
+static void write_attempts(struct tt_json_writer *w, const struct asl_thread *t)
 {
     size_t count = yyjson_mut_arr_size(tt_json_member(t->state, TT_STR("Retry")));
-    if (t->tries != NULL) {
+    if (t->attempts != NULL) {
         tt_json_array(w, "tries");
         for (size_t i = 0; i < count; i++) {
-            tt_json_u64(w, NULL, t->tries[i]);
+            tt_json_u64(w, NULL, t->attempts[i]);
         }
         tt_json_array_end(w);
     }
@@ -86,30 +86,30 @@ static void write_thread(const struct asl_execution *x, struct tt_json_writer *w
     put_number(w, "due", t->due_ms);
     put_number(w, "retries", t->retry_count);
     put_number(w, "quiet", t->is_quiet);
-    write_tries(w, t);
+    write_attempts(w, t);
     if (t->phase == ASL_TASK) {
         write_job(w, &t->job);
-    } else if (t->phase == ASL_FAN) {
-        write_fan(w, &t->fan);
+    } else if (t->phase == ASL_FANOUT) {
+        write_fanout(w, &t->fanout);
     }
     tt_json_object_end(w);
-    const struct asl_thread *kid = t->kids;
-    while (kid != NULL && kid->next != NULL) {
-        kid = kid->next;
+    const struct asl_thread *child = t->children;
+    while (child != NULL && child->next != NULL) {
+        child = child->next;
     }
-    for (; kid != NULL; kid = kid->previous) { /* oldest first; new children are prepended */
-        write_thread(x, w, kid, own, count);
+    for (; child != NULL; child = child->previous) { /* oldest first; new children are prepended */
+        write_thread(x, w, child, own, count);
     }
 }
 
-static void write_begin(const struct asl_execution *x, struct tt_json_writer *w)
+static void write_legacy_info(const struct asl_execution *x, struct tt_json_writer *w)
 {
-    put_str(w, "id", x->begin.id);
-    put_str(w, "name", x->begin.name);
-    put_str(w, "role", x->begin.role);
-    put_str(w, "machineId", x->begin.machine_id);
-    put_str(w, "machineName", x->begin.machine_name);
-    put_str(w, "taskPrefix", x->begin.task_prefix);
+    put_str(w, "id", x->info.id);
+    put_str(w, "name", x->info.name);
+    put_str(w, "role", x->info.role);
+    put_str(w, "machineId", x->info.machine_id);
+    put_str(w, "machineName", x->info.machine_name);
+    put_str(w, "taskPrefix", x->info.task_prefix);
     put_value(w, "input", x->input);
 }
 
@@ -121,8 +121,8 @@ int asl_save(struct asl_execution *x, struct tt_str *ret, struct tt_err *err)
     tt_buf_init(&buf, x->run->limits->state_size_max);
     tt_json_begin(&w, &buf);
     tt_json_object(&w, NULL);
-    if (x->is_of_old) {
-        write_begin(x, &w);
+    if (x->is_legacy) {
+        write_legacy_info(x, &w);
     }
     put_number(&w, "start", x->start_ms);
     put_number(&w, "deadline", x->deadline_ms);
@@ -155,53 +155,53 @@ static void read_job(yyjson_mut_val *saved, struct asl_job *job)
     job->token = tt_json_mut_get_str(saved, "token");
     job->deadline_ms = number(saved, "deadline");
     job->heartbeat_ms = number(saved, "heartbeat");
-    job->silent_ms = number(saved, "silent");
+    job->heartbeat_due_ms = number(saved, "silent");
 }
 
-static bool read_fan(struct asl_execution *x, yyjson_mut_val *saved, struct asl_fan *fan)
+static bool read_fanout(struct asl_execution *x, yyjson_mut_val *saved, struct asl_fanout *fanout)
 {
     size_t i, count;
     yyjson_mut_val *item;
     size_t at = 0;
-    fan->count = number(saved, "count");
-    fan->begun = number(saved, "begun");
-    fan->done = number(saved, "done");
-    fan->failed = number(saved, "failed");
-    fan->concurrency = number(saved, "concurrency");
-    if (fan->begun > fan->count || fan->done > fan->begun || fan->count > TT_JSON_SIZE_MAX) {
+    fanout->count = number(saved, "count");
+    fanout->started = number(saved, "begun");
+    fanout->done = number(saved, "done");
+    fanout->failed = number(saved, "failed");
+    fanout->concurrency = number(saved, "concurrency");
+    if (fanout->started > fanout->count || fanout->done > fanout->started || fanout->count > TT_JSON_SIZE_MAX) {
         return false;
     }
-    fan->outputs = asl_alloc(x, (fan->count + 1) * sizeof(yyjson_mut_val *));
+    fanout->outputs = asl_alloc(x, (fanout->count + 1) * sizeof(yyjson_mut_val *));
     yyjson_mut_arr_foreach(tt_json_member(saved, TT_STR("outputs")), i, count, item)
     {
         int64_t index;
         if (i % 2 == 0) {
-            at = tt_json_mut_to_i64(item, &index) && index >= 0 ? (size_t)index : fan->count;
-        } else if (at < fan->count && fan->outputs != NULL) {
-            fan->outputs[at] = item;
+            at = tt_json_mut_to_i64(item, &index) && index >= 0 ? (size_t)index : fanout->count;
+        } else if (at < fanout->count && fanout->outputs != NULL) {
+            fanout->outputs[at] = item;
         }
     }
-    return fan->outputs != NULL;
+    return fanout->outputs != NULL;
 }
 
-static bool read_tries(struct asl_execution *x, yyjson_mut_val *saved, struct asl_thread *t)
+static bool read_attempts(struct asl_execution *x, yyjson_mut_val *saved, struct asl_thread *t)
 {
-    yyjson_mut_val *tries = tt_json_member(saved, TT_STR("tries"));
-    size_t i, count = yyjson_mut_arr_size(tries);
+    yyjson_mut_val *attempts = tt_json_member(saved, TT_STR("tries"));
+    size_t i, count = yyjson_mut_arr_size(attempts);
     yyjson_mut_val *item;
-    if (tries == NULL) {
+    if (attempts == NULL) {
         return true;
     }
-    t->tries = asl_alloc(x, (count + 1) * sizeof *t->tries);
-    yyjson_mut_arr_foreach(tries, i, count, item)
+    t->attempts = asl_alloc(x, (count + 1) * sizeof *t->attempts);
+    yyjson_mut_arr_foreach(attempts, i, count, item)
     {
         int64_t value = 0;
         (void)tt_json_mut_to_i64(item, &value);
-        if (t->tries != NULL) {
-            t->tries[i] = (uint64_t)value;
+        if (t->attempts != NULL) {
+            t->attempts[i] = (uint64_t)value;
         }
     }
-    return t->tries != NULL &&
+    return t->attempts != NULL &&
            count == yyjson_mut_arr_size(tt_json_member(t->state, TT_STR("Retry")));
 }
 
@@ -220,7 +220,7 @@ static bool read_thread(struct asl_execution *x, yyjson_mut_val *saved, struct a
     t->retry_count = number(saved, "retries");
     t->is_quiet = number(saved, "quiet") > 0;
     t->phase = (enum asl_phase)number(saved, "phase");
-    if (t->state == NULL || t->phase >= ASL_ENDED || !read_tries(x, saved, t)) {
+    if (t->state == NULL || t->phase >= ASL_ENDED || !read_attempts(x, saved, t)) {
         return false;
     }
     if (t->phase == ASL_ENTER) {
@@ -230,7 +230,7 @@ static bool read_thread(struct asl_execution *x, yyjson_mut_val *saved, struct a
     if (t->phase == ASL_TASK) {
         read_job(saved, &t->job);
     }
-    return t->phase != ASL_FAN || read_fan(x, saved, &t->fan);
+    return t->phase != ASL_FANOUT || read_fanout(x, saved, &t->fanout);
 }
 
 static bool read_threads(struct asl_execution *x, yyjson_mut_val *list)
@@ -243,7 +243,7 @@ static bool read_threads(struct asl_execution *x, yyjson_mut_val *list)
         size_t parent = number(saved, "parent");
         size_t index = number(saved, "index");
         bool has_parent = i > 0 && parent < i && threads != NULL;
-        if (threads == NULL || (i > 0 && (!has_parent || threads[parent]->phase != ASL_FAN))) {
+        if (threads == NULL || (i > 0 && (!has_parent || threads[parent]->phase != ASL_FANOUT))) {
             return false;
         }
         threads[i] = asl_thread_new(x, has_parent ? threads[parent] : NULL, index);
@@ -258,23 +258,23 @@ static bool read_threads(struct asl_execution *x, yyjson_mut_val *list)
 int asl_read_input(struct asl_execution *x, struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
-    struct tt_str input = x->begin.input.len > 0 ? x->begin.input : TT_STR("{}");
-    int r = tt_json_parse(x->arena, input, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    struct tt_str input = x->info.input.len > 0 ? x->info.input : TT_STR("{}");
+    int r = tt_json_parse(x->arena, input, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     x->input = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
     return r;
 }
 
-static void read_begin(struct asl_execution *x, yyjson_mut_val *saved)
+static void read_legacy_info(struct asl_execution *x, yyjson_mut_val *saved)
 {
-    x->is_of_old = true;
-    x->begin = (struct tt_asl_begin){
+    x->is_legacy = true;
+    x->info = (struct tt_asl_execution_info){
         .id = tt_json_mut_get_str(saved, "id"),
         .name = tt_json_mut_get_str(saved, "name"),
         .role = tt_json_mut_get_str(saved, "role"),
         .machine_id = tt_json_mut_get_str(saved, "machineId"),
         .machine_name = tt_json_mut_get_str(saved, "machineName"),
         .task_prefix = tt_json_mut_get_str(saved, "taskPrefix"),
-        .redrive_count = x->begin.redrive_count,
+        .redrive_count = x->info.redrive_count,
     };
     x->input = tt_json_member(saved, TT_STR("input"));
 }
@@ -282,10 +282,10 @@ static void read_begin(struct asl_execution *x, yyjson_mut_val *saved)
 int asl_load(struct asl_execution *x, struct tt_str state, struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_parse(x->arena, state, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    int r = tt_json_parse(x->arena, state, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     yyjson_mut_val *saved = r == TT_OK ? yyjson_mut_doc_get_root(doc) : NULL;
     if (tt_json_member(saved, TT_STR("input")) != NULL) {
-        read_begin(x, saved);
+        read_legacy_info(x, saved);
     } else if (r == TT_OK) {
         r = asl_read_input(x, err);
     }

@@ -8,7 +8,7 @@ void asl_enter(struct asl_execution *x, struct asl_thread *t)
 {
     yyjson_mut_val *details = asl_details(x);
     t->state = tt_json_member(tt_json_member(t->machine, TT_STR("States")), t->at);
-    t->entered_ms = x->run->moment.now_ms;
+    t->entered_ms = x->run->env.now_ms;
     TT_ASSERT(t->state != NULL); /* guaranteed by validation */
     asl_put_str(x, details, "name", t->at);
     asl_put(x, details, "input", t->input);
@@ -25,7 +25,7 @@ void asl_run_pass(struct asl_execution *x, struct asl_thread *t)
     yyjson_mut_val *result = tt_json_member(t->state, TT_STR("Result"));
     e.input = asl_effective_input(&e, t);
     if (parameters != NULL && e.input != NULL) {
-        e.input = asl_fill(&e, parameters);
+        e.input = asl_interpolate(&e, parameters);
     }
     asl_leave(x, t, &e, result != NULL && e.input != NULL ? result : e.input);
 }
@@ -113,7 +113,7 @@ void asl_run_choice(struct asl_execution *x, struct asl_thread *t)
         return;
     }
     t->scope.variables = variables;
-    asl_go(x, t, output, next);
+    asl_transition(x, t, output, next);
 }
 
 /* ---- Wait ---- */
@@ -123,7 +123,7 @@ static yyjson_mut_val *path_value(struct asl_eval *e, const struct asl_thread *t
 {
     *ret_path = tt_json_mut_get_str(t->state, field);
     e->field = tt_str_c(field);
-    yyjson_mut_val *val = ret_path->ptr != NULL ? asl_look_up(e, *ret_path) : NULL;
+    yyjson_mut_val *val = ret_path->ptr != NULL ? asl_lookup(e, *ret_path) : NULL;
     if (ret_path->ptr != NULL && val == NULL) {
         (void)asl_fail(e, ASL_RUNTIME, "The %s parameter does not reference an input value: %.*s",
                        field, TT_STR_ARG(*ret_path));
@@ -156,7 +156,7 @@ static uint64_t wait_until(struct asl_execution *x, struct asl_eval *e, const st
             e, ASL_RUNTIME, "The SecondsPath parameter references a %s value: %.*s == %.*s",
             count < 0 ? "negative" : "too large", TT_STR_ARG(seconds_path), TT_STR_ARG(shown));
     }
-    return seconds != NULL ? x->run->moment.now_ms + (uint64_t)count * 1000 : until;
+    return seconds != NULL ? x->run->env.now_ms + (uint64_t)count * 1000 : until;
 }
 
 void asl_run_wait(struct asl_execution *x, struct asl_thread *t)
@@ -171,7 +171,7 @@ void asl_run_wait(struct asl_execution *x, struct asl_thread *t)
     }
     t->phase = ASL_WAIT;
     t->due_ms = until;
-    if (until <= x->run->moment.now_ms) {
+    if (until <= x->run->env.now_ms) {
         asl_end_wait(x, t);
     }
 }

@@ -30,13 +30,13 @@ void asl_cancel_task(struct asl_execution *x, struct asl_thread *t);
 /* parallel.c: Parallel and Map */
 void asl_run_parallel(struct asl_execution *x, struct asl_thread *t);
 void asl_run_map(struct asl_execution *x, struct asl_thread *t);
-void asl_go_on_fan(struct asl_execution *x, struct asl_thread *t); /* collects finished children, starts more */
+void asl_continue_fanout(struct asl_execution *x, struct asl_thread *t); /* collects finished children, starts more */
 /* Rewinds the thread of an unsuccessful execution to just before its current state. In a Parallel
  * or Map state, rewinds only the children that did not succeed. */
 void asl_rewind(struct asl_thread *t);
 /* Recomputes the saved size of Map items after loading, and queues the Maps that can start more. */
-void asl_look_for_room(struct asl_execution *x, struct asl_thread *t);
+void asl_schedule_maps(struct asl_execution *x, struct asl_thread *t);
 /* Resumes the fan-outs of a rewound execution for a redrive. */
-void asl_resume_fan(struct asl_execution *x, struct asl_thread *t);
+void asl_resume_fanout(struct asl_execution *x, struct asl_thread *t);
 
 #endif

@@ -7,7 +7,7 @@ const struct tt_asl_limits tt_asl_limits_default = {
     .payload_size_max = 256 << 10,
     .state_size_max = TT_JSON_SIZE_MAX,
     .transitions_max = 1000,
-    .told_size_max = 1 << 20,
+    .events_size_max = 1 << 20,
     .budget = 1000000,
 };
 
@@ -37,28 +37,28 @@ static void run_state(struct asl_execution *x, struct asl_thread *t)
 }
 
 /* Reports whether the step has reached its limits. A step always enters at least one state. */
-static bool is_over(const struct asl_execution *x, size_t entered)
+static bool is_over_budget(const struct asl_execution *x, size_t entered)
 {
     const struct tt_asl_limits *limits = x->run->limits;
     return entered > 0 &&
-           (entered >= limits->transitions_max || x->told_size >= limits->told_size_max);
+           (entered >= limits->transitions_max || x->events_size >= limits->events_size_max);
 }
 
-static void take_turns(struct asl_execution *x)
+static void run_ready_threads(struct asl_execution *x)
 {
     size_t entered = 0;
     struct asl_thread *t;
     while ((t = asl_take_ready(x)) != NULL && x->status == TT_ASL_RUNNING && !x->is_full) {
-        if (t->phase == ASL_ENTER && is_over(x, entered)) {
-            x->is_cut = true; /* loading requeues the thread */
+        if (t->phase == ASL_ENTER && is_over_budget(x, entered)) {
+            x->is_deferred = true; /* loading requeues the thread */
         } else if (t->phase == ASL_ENTER) {
             entered++;
             asl_enter(x, t);
             run_state(x, t);
         } else if (t->phase == ASL_RUN) {
             run_state(x, t);
-        } else if (t->phase == ASL_FAN) {
-            asl_go_on_fan(x, t);
+        } else if (t->phase == ASL_FANOUT) {
+            asl_continue_fanout(x, t);
         }
     }
 }
@@ -67,16 +67,16 @@ static void take_turns(struct asl_execution *x)
 
 /* Fires the timers that are due. Children are listed newest first, so the list is walked backwards
  * to fire them in creation order. */
-static void find_due(struct asl_execution *x, struct asl_thread *t)
+static void fire_timers(struct asl_execution *x, struct asl_thread *t)
 {
-    struct asl_thread *kid = t->kids;
-    while (kid != NULL && kid->next != NULL) {
-        kid = kid->next;
+    struct asl_thread *child = t->children;
+    while (child != NULL && child->next != NULL) {
+        child = child->next;
     }
-    for (; kid != NULL; kid = kid->previous) {
-        find_due(x, kid);
+    for (; child != NULL; child = child->previous) {
+        fire_timers(x, child);
     }
-    if (t->due_ms == 0 || t->due_ms > x->run->moment.now_ms) {
+    if (t->due_ms == 0 || t->due_ms > x->run->env.now_ms) {
         return;
     }
     if (t->phase == ASL_RETRY) {
@@ -90,14 +90,14 @@ static void find_due(struct asl_execution *x, struct asl_thread *t)
 
 static struct asl_thread *find_task(struct asl_thread *t, const struct tt_asl_signal *signal)
 {
-    bool is_it = signal->task > 0 ? t->job.number == signal->task
+    bool is_match = signal->task > 0 ? t->job.number == signal->task
                                   : signal->token.len > 0 && tt_str_eq(t->job.token, signal->token);
-    if (t->phase == ASL_TASK && is_it) {
+    if (t->phase == ASL_TASK && is_match) {
         return t;
     }
     struct asl_thread *found = NULL;
-    for (struct asl_thread *kid = t->kids; kid != NULL && found == NULL; kid = kid->next) {
-        found = find_task(kid, signal);
+    for (struct asl_thread *child = t->children; child != NULL && found == NULL; child = child->next) {
+        found = find_task(child, signal);
     }
     return found;
 }
@@ -107,24 +107,24 @@ static void cancel_tasks(struct asl_execution *x, struct asl_thread *t)
     if (t->phase == ASL_TASK) {
         asl_cancel_task(x, t);
     }
-    for (struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
-        cancel_tasks(x, kid);
+    for (struct asl_thread *child = t->children; child != NULL; child = child->next) {
+        cancel_tasks(x, child);
     }
 }
 
-static struct tt_str keep(struct asl_execution *x, struct tt_str text)
+static struct tt_str copy_text(struct asl_execution *x, struct tt_str text)
 {
     char *copy = text.ptr != NULL ? tt_arena_strndup(x->arena, text.ptr, text.len) : NULL;
     x->is_full = x->is_full || (text.ptr != NULL && copy == NULL);
     return tt_str(copy, copy != NULL ? text.len : 0);
 }
 
-static int take_signal(struct asl_execution *x, const struct tt_asl_signal *signal,
+static int apply_signal(struct asl_execution *x, const struct tt_asl_signal *signal,
                        struct tt_err *err)
 {
     struct tt_asl_signal own = *signal;
-    own.error = keep(x, signal->error);
-    own.cause = keep(x, signal->cause);
+    own.error = copy_text(x, signal->error);
+    own.cause = copy_text(x, signal->cause);
     if (own.kind == TT_ASL_STOP) {
         cancel_tasks(x, x->root);
         x->root->last_event = 0; /* matches Step Functions */
@@ -133,11 +133,11 @@ static int take_signal(struct asl_execution *x, const struct tt_asl_signal *sign
     }
     if (own.kind == TT_ASL_REDRIVE) {
         int64_t timeout_s = tt_json_mut_get_i64(x->run->machine->root, "TimeoutSeconds", 0);
-        x->deadline_ms = timeout_s > 0 ? x->run->moment.now_ms + (uint64_t)timeout_s * 1000 : 0;
+        x->deadline_ms = timeout_s > 0 ? x->run->env.now_ms + (uint64_t)timeout_s * 1000 : 0;
         yyjson_mut_val *details = asl_details(x);
-        asl_put_u64(x, details, "redriveCount", x->begin.redrive_count);
+        asl_put_u64(x, details, "redriveCount", x->info.redrive_count);
         asl_event(x, x->root, "ExecutionRedriven", "executionRedrivenEventDetails", details);
-        asl_resume_fan(x, x->root);
+        asl_resume_fanout(x, x->root);
         return TT_OK;
     }
     if (own.kind != TT_ASL_TIME) {
@@ -145,11 +145,11 @@ static int take_signal(struct asl_execution *x, const struct tt_asl_signal *sign
         return t != NULL ? asl_task_signal(x, t, &own, err)
                          : TT_FAIL(err, TT_ENOTFOUND, "the execution is no longer waiting for this task");
     }
-    if (x->deadline_ms > 0 && x->deadline_ms <= x->run->moment.now_ms) {
+    if (x->deadline_ms > 0 && x->deadline_ms <= x->run->env.now_ms) {
         cancel_tasks(x, x->root);
         asl_finish(x, TT_ASL_TIMED_OUT, TT_STR_NONE, TT_STR_NONE);
     } else {
-        find_due(x, x->root);
+        fire_timers(x, x->root);
     }
     return TT_OK;
 }
@@ -161,8 +161,8 @@ static uint64_t earliest(const struct asl_thread *t, uint64_t so_far)
     if (t->due_ms > 0 && (so_far == 0 || t->due_ms < so_far)) {
         so_far = t->due_ms;
     }
-    for (const struct asl_thread *kid = t->kids; kid != NULL; kid = kid->next) {
-        so_far = earliest(kid, so_far);
+    for (const struct asl_thread *child = t->children; child != NULL; child = child->next) {
+        so_far = earliest(child, so_far);
     }
     return so_far;
 }
@@ -183,13 +183,13 @@ static void save(struct asl_execution *x, struct tt_asl_outcome *out)
         cancel_tasks(x, x->root);
         x->tasks.count = 0;
         asl_finish(x, TT_ASL_FAILED, TT_STR("States.DataLimitExceeded"),
-                   keep(x, tt_str_c(tt_err_cause(&err))));
+                   copy_text(x, tt_str_c(tt_err_cause(&err))));
     }
 }
 
-static int conclude(struct asl_execution *x, struct tt_asl_outcome *ret, struct tt_err *err)
+static int finish_step(struct asl_execution *x, struct tt_asl_outcome *ret, struct tt_err *err)
 {
-    take_turns(x);
+    run_ready_threads(x);
     struct tt_asl_outcome out = {.state = TT_STR("")};
     save(x, &out);
     if (x->is_full) {
@@ -200,7 +200,7 @@ static int conclude(struct asl_execution *x, struct tt_asl_outcome *ret, struct 
     out.error = x->root->error;
     out.cause = x->root->cause;
     if (x->status == TT_ASL_RUNNING) {
-        out.wake_ms = x->is_cut ? x->run->moment.now_ms : earliest(x->root, x->deadline_ms);
+        out.wake_ms = x->is_deferred ? x->run->env.now_ms : earliest(x->root, x->deadline_ms);
     }
     out.events = x->events.items;
     out.event_count = x->events.count;
@@ -212,18 +212,18 @@ static int conclude(struct asl_execution *x, struct tt_asl_outcome *ret, struct 
     return TT_OK;
 }
 
-static int begin(struct asl_execution *x, const struct tt_asl_run *run, struct tt_err *err)
+static int init_execution(struct asl_execution *x, const struct tt_asl_run *run, struct tt_err *err)
 {
     *x = (struct asl_execution){
-        .run = run, .arena = run->arena, .doc = tt_json_new(run->arena), .begin = run->begin};
-    tt_rng_seed(&x->rng, run->moment.seed);
+        .run = run, .arena = run->arena, .doc = tt_json_new(run->arena), .info = run->info};
+    tt_rng_seed(&x->rng, run->env.seed);
     return x->doc != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
 }
 
 int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struct tt_err *err)
 {
     struct asl_execution x;
-    int r = begin(&x, run, err);
+    int r = init_execution(&x, run, err);
     r = r == TT_OK ? asl_read_input(&x, err) : r;
     if (r != TT_OK) {
         return r;
@@ -234,7 +234,7 @@ int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struc
                        run->limits->payload_size_max);
     }
     int64_t timeout_s = tt_json_mut_get_i64(run->machine->root, "TimeoutSeconds", 0);
-    x.start_ms = run->moment.now_ms;
+    x.start_ms = run->env.now_ms;
     x.deadline_ms = timeout_s > 0 ? x.start_ms + (uint64_t)timeout_s * 1000 : 0;
     x.root = asl_thread_new(&x, NULL, 0);
     yyjson_mut_val *details = asl_details(&x);
@@ -242,25 +242,25 @@ int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struc
         return TT_FAIL(err, TT_ETOOLARGE, "the execution exceeds the memory limit");
     }
     asl_put(&x, details, "input", x.input);
-    asl_put_str(&x, details, "roleArn", x.begin.role);
+    asl_put_str(&x, details, "roleArn", x.info.role);
     asl_event(&x, x.root, "ExecutionStarted", "executionStartedEventDetails", details);
     x.root->last_event = 0; /* matches Step Functions */
     x.root->input = x.input;
     x.root->scope.variables = run->variables;
     x.root->at = tt_json_mut_get_str(run->machine->root, "StartAt");
     asl_ready(&x, x.root, ASL_ENTER);
-    return conclude(&x, ret, err);
+    return finish_step(&x, ret, err);
 }
 
 int tt_asl_step(const struct tt_asl_run *run, struct tt_str state,
                 const struct tt_asl_signal *signal, struct tt_asl_outcome *ret, struct tt_err *err)
 {
     struct asl_execution x;
-    int r = begin(&x, run, err);
+    int r = init_execution(&x, run, err);
     r = r == TT_OK ? asl_load(&x, state, err) : r;
     if (r == TT_OK) {
-        asl_look_for_room(&x, x.root);
+        asl_schedule_maps(&x, x.root);
     }
-    r = r == TT_OK ? take_signal(&x, signal, err) : r;
-    return r == TT_OK ? conclude(&x, ret, err) : r;
+    r = r == TT_OK ? apply_signal(&x, signal, err) : r;
+    return r == TT_OK ? finish_step(&x, ret, err) : r;
 }

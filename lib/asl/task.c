@@ -10,7 +10,7 @@
 #include "lib/asl/states.h"
 
 enum kind { ACTIVITY, FUNCTION, SERVICE };
-enum news { SCHEDULED, STARTED, SUBMITTED, SUCCEEDED, FAILED, TIMED_OUT };
+enum task_event { SCHEDULED, STARTED, SUBMITTED, SUCCEEDED, FAILED, TIMED_OUT };
 
 static const struct {
     const char *type;        /* NULL: no event is emitted */
@@ -66,7 +66,7 @@ static enum kind kind_of(struct tt_str resource, struct tt_str *ret_type, struct
     return SERVICE;
 }
 
-static void tell(struct asl_execution *x, struct asl_thread *t, enum news news,
+static void emit(struct asl_execution *x, struct asl_thread *t, enum task_event task_event,
                  yyjson_mut_val *details)
 {
     struct tt_str type, name;
@@ -75,8 +75,8 @@ static void tell(struct asl_execution *x, struct asl_thread *t, enum news news,
         asl_put_str(x, details, "resourceType", type);
         asl_put_str(x, details, "resource", name);
     }
-    if (events[kind][news].type != NULL) {
-        asl_event(x, t, events[kind][news].type, events[kind][news].details_key, details);
+    if (events[kind][task_event].type != NULL) {
+        asl_event(x, t, events[kind][task_event].type, events[kind][task_event].details_key, details);
     }
 }
 
@@ -84,16 +84,16 @@ static void tell(struct asl_execution *x, struct asl_thread *t, enum news news,
 
 /* Creates a task token. The prefix identifies the task; the rest is unpredictable without the
  * step's secret. */
-static struct tt_str make_token(struct asl_execution *x, uint64_t number)
+static struct tt_str create_token(struct asl_execution *x, uint64_t number)
 {
-    uint8_t in[sizeof x->run->moment.secret + sizeof number];
+    uint8_t in[sizeof x->run->env.secret + sizeof number];
     uint8_t digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
-    struct tt_str prefix = x->begin.task_prefix;
+    struct tt_str prefix = x->info.task_prefix;
     size_t out_size = prefix.len + 96;
     char *out = asl_alloc(x, out_size);
-    memcpy(in, x->run->moment.secret, sizeof x->run->moment.secret);
-    memcpy(in + sizeof x->run->moment.secret, &number, sizeof number);
+    memcpy(in, x->run->env.secret, sizeof x->run->env.secret);
+    memcpy(in + sizeof x->run->env.secret, &number, sizeof number);
     if (out == NULL || EVP_Digest(in, sizeof in, digest, &size, EVP_sha256(), NULL) != 1) {
         x->is_full = true;
         return TT_STR_NONE;
@@ -109,8 +109,8 @@ static struct tt_str make_token(struct asl_execution *x, uint64_t number)
 static uint64_t limit_of(struct asl_eval *e, const struct asl_thread *t, const char *field)
 {
     int64_t seconds;
-    bool is_there;
-    return asl_number(e, t, field, &seconds, &is_there) ? (uint64_t)seconds * 1000 : 0;
+    bool is_present;
+    return asl_number(e, t, field, &seconds, &is_present) ? (uint64_t)seconds * 1000 : 0;
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b)
@@ -124,7 +124,7 @@ static void schedule(struct asl_execution *x, struct asl_thread *t, yyjson_mut_v
     yyjson_mut_val *details = asl_details(x);
     struct tt_str type, name;
     bool is_service = kind_of(resource_of(t), &type, &name) == SERVICE;
-    uint64_t now_ms = x->run->moment.now_ms;
+    uint64_t now_ms = x->run->env.now_ms;
     if (task == NULL) {
         return;
     }
@@ -145,28 +145,28 @@ static void schedule(struct asl_execution *x, struct asl_thread *t, yyjson_mut_v
     if (t->job.heartbeat_ms > 0) {
         asl_put_u64(x, details, "heartbeatInSeconds", t->job.heartbeat_ms / 1000);
     }
-    tell(x, t, SCHEDULED, details);
+    emit(x, t, SCHEDULED, details);
     t->phase = ASL_TASK;
-    t->due_ms = earlier(t->job.deadline_ms, t->job.silent_ms);
+    t->due_ms = earlier(t->job.deadline_ms, t->job.heartbeat_due_ms);
 }
 
 void asl_run_task(struct asl_execution *x, struct asl_thread *t)
 {
     struct asl_eval e;
-    uint64_t now_ms = x->run->moment.now_ms;
+    uint64_t now_ms = x->run->env.now_ms;
     t->job = (struct asl_job){.number = ++x->task_count};
-    t->job.token = make_token(x, t->job.number);
+    t->job.token = create_token(x, t->job.number);
     asl_eval_init(x, t, &e);
     e.input = asl_effective_input(&e, t);
     if (e.input != NULL) {
         uint64_t timeout_ms = limit_of(&e, t, "TimeoutSeconds");
         t->job.heartbeat_ms = limit_of(&e, t, "HeartbeatSeconds");
         t->job.deadline_ms = timeout_ms > 0 ? now_ms + timeout_ms : 0;
-        t->job.silent_ms = t->job.heartbeat_ms > 0 ? now_ms + t->job.heartbeat_ms : 0;
+        t->job.heartbeat_due_ms = t->job.heartbeat_ms > 0 ? now_ms + t->job.heartbeat_ms : 0;
     }
     yyjson_mut_val *parameters = tt_json_member(t->state, TT_STR("Parameters"));
     if (parameters != NULL && !asl_has_failed(&e)) {
-        e.input = asl_fill(&e, parameters);
+        e.input = asl_interpolate(&e, parameters);
     }
     e.field = t->at;
     if (!asl_has_failed(&e) && x->run->has_resource != NULL &&
@@ -183,13 +183,13 @@ void asl_run_task(struct asl_execution *x, struct asl_thread *t)
 
 /* ---- results ---- */
 
-static void fail_task(struct asl_execution *x, struct asl_thread *t, enum news news,
+static void fail_task(struct asl_execution *x, struct asl_thread *t, enum task_event task_event,
                       struct tt_str error, struct tt_str cause)
 {
     yyjson_mut_val *details = asl_details(x);
     asl_put_str(x, details, "error", error);
-    asl_put_str(x, details, "cause", news != TIMED_OUT ? cause : TT_STR_NONE);
-    tell(x, t, news, details);
+    asl_put_str(x, details, "cause", task_event != TIMED_OUT ? cause : TT_STR_NONE);
+    emit(x, t, task_event, details);
     asl_raise(x, t, error, cause);
 }
 
@@ -213,11 +213,11 @@ static bool is_named(const struct asl_thread *t, const char *list, const char *e
  * explicitly. */
 void asl_task_due(struct asl_execution *x, struct asl_thread *t)
 {
-    bool is_late = t->job.deadline_ms > 0 && t->job.deadline_ms <= x->run->moment.now_ms;
-    const char *silence = "States.HeartbeatTimeout";
-    bool has_name = !is_late && (is_named(t, "Retry", silence) || is_named(t, "Catch", silence));
+    bool is_late = t->job.deadline_ms > 0 && t->job.deadline_ms <= x->run->env.now_ms;
+    const char *heartbeat_error = "States.HeartbeatTimeout";
+    bool has_name = !is_late && (is_named(t, "Retry", heartbeat_error) || is_named(t, "Catch", heartbeat_error));
     asl_cancel_task(x, t);
-    fail_task(x, t, TIMED_OUT, has_name ? tt_str_c(silence) : TT_STR("States.Timeout"), TT_STR(""));
+    fail_task(x, t, TIMED_OUT, has_name ? tt_str_c(heartbeat_error) : TT_STR("States.Timeout"), TT_STR(""));
 }
 
 void asl_cancel_task(struct asl_execution *x, struct asl_thread *t)
@@ -232,10 +232,10 @@ static int succeed(struct asl_execution *x, struct asl_thread *t, struct tt_str 
                    struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
-    struct tt_issues repeated; /* the last duplicate member wins */
+    struct tt_issues duplicates; /* the last duplicate member wins */
     struct asl_eval e;
-    tt_issues_init(&repeated, x->arena);
-    int r = tt_json_parse(x->arena, output, TT_JSON_DUPLICATES_REPORT, &repeated, &doc, err);
+    tt_issues_init(&duplicates, x->arena);
+    int r = tt_json_parse(x->arena, output, TT_JSON_DUPLICATES_REPORT, &duplicates, &doc, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "the output of task %llu", (unsigned long long)t->job.number);
     }
@@ -248,7 +248,7 @@ static int succeed(struct asl_execution *x, struct asl_thread *t, struct tt_str 
     }
     yyjson_mut_val *details = asl_details(x);
     asl_put(x, details, "output", result);
-    tell(x, t, SUCCEEDED, details);
+    emit(x, t, SUCCEEDED, details);
     asl_leave(x, t, &e, result);
     return TT_OK;
 }
@@ -260,7 +260,7 @@ static void start(struct asl_execution *x, struct asl_thread *t, struct tt_str w
     if (worker.len > 0 && kind_of(resource_of(t), &type, &name) == ACTIVITY) {
         asl_put_str(x, details, "workerName", worker);
     }
-    tell(x, t, STARTED, details);
+    emit(x, t, STARTED, details);
 }
 
 /* Records the task's submission. `output` is the JSON response to the submission, or "" if
@@ -270,10 +270,10 @@ static void submit(struct asl_execution *x, struct asl_thread *t, struct tt_str 
     yyjson_mut_val *details = asl_details(x);
     yyjson_mut_doc *doc = NULL;
     if (output.len > 0 &&
-        tt_json_parse(x->arena, output, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) == TT_OK) {
+        tt_json_parse(x->arena, output, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) == TT_OK) {
         asl_put(x, details, "output", yyjson_mut_doc_get_root(doc));
     }
-    tell(x, t, SUBMITTED, details);
+    emit(x, t, SUBMITTED, details);
 }
 
 int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
@@ -288,8 +288,8 @@ int asl_task_signal(struct asl_execution *x, struct asl_thread *t,
         break;
     case TT_ASL_TASK_HEARTBEAT:
         if (t->job.heartbeat_ms > 0) {
-            t->job.silent_ms = x->run->moment.now_ms + t->job.heartbeat_ms;
-            t->due_ms = earlier(t->job.deadline_ms, t->job.silent_ms);
+            t->job.heartbeat_due_ms = x->run->env.now_ms + t->job.heartbeat_ms;
+            t->due_ms = earlier(t->job.deadline_ms, t->job.heartbeat_due_ms);
         }
         break;
     case TT_ASL_TASK_SUCCEEDED:

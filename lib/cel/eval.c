@@ -25,7 +25,7 @@ int cel_no_overload(struct cel_run *run)
     return cel_fail(run, "no such overload");
 }
 
-int cel_full(struct cel_run *run)
+int cel_out_of_memory(struct cel_run *run)
 {
     tt_err_init(&run->err);
     return TT_FAIL(&run->err, TT_ETOOLARGE, "the expression exceeds the memory limit");
@@ -33,16 +33,16 @@ int cel_full(struct cel_run *run)
 
 int cel_spend(struct cel_run *run, uint64_t steps)
 {
-    if (*run->work <= steps) {
-        *run->work = 0;
+    if (*run->budget <= steps) {
+        *run->budget = 0;
         tt_err_init(&run->err);
         return TT_FAIL(&run->err, TT_ETOOLARGE, "operation cancelled: actual cost limit exceeded");
     }
-    *run->work -= steps;
+    *run->budget -= steps;
     return TT_OK;
 }
 
-static int eval_truth(struct cel_run *run, const struct cel_node *node, bool *ret_truth)
+static int eval_bool(struct cel_run *run, const struct cel_node *node, bool *ret_truth)
 {
     struct tt_cel_value value;
     int r = eval(run, node, &value);
@@ -74,7 +74,7 @@ static int eval_items(struct cel_run *run, const struct cel_node *node, struct t
     struct tt_cel_value *items = tt_arena_alloc(run->arena, (node->count + 1) * sizeof *items);
     size_t count = 0;
     if (items == NULL) {
-        return cel_full(run);
+        return cel_out_of_memory(run);
     }
     for (const struct cel_node *child = node->first; child != NULL; child = child->next) {
         int r = eval(run, child, &items[count++]);
@@ -96,21 +96,21 @@ static int eval_call(struct cel_run *run, const struct cel_node *node, struct tt
 
 /* ---- members ---- */
 
-static int make_optional(struct cel_run *run, const struct tt_cel_value *value, bool is_there,
+static int new_optional(struct cel_run *run, const struct tt_cel_value *value, bool is_present,
                          struct tt_cel_value *ret)
 {
-    struct tt_cel_value *kept = is_there ? tt_arena_alloc(run->arena, sizeof *kept) : NULL;
-    if (is_there && kept == NULL) {
-        return cel_full(run);
+    struct tt_cel_value *copy = is_present ? tt_arena_alloc(run->arena, sizeof *copy) : NULL;
+    if (is_present && copy == NULL) {
+        return cel_out_of_memory(run);
     }
-    if (kept != NULL) {
-        *kept = *value;
+    if (copy != NULL) {
+        *copy = *value;
     }
-    *ret = (struct tt_cel_value){.type = TT_CEL_OPTIONAL, .items = kept, .count = is_there ? 1 : 0};
+    *ret = (struct tt_cel_value){.type = TT_CEL_OPTIONAL, .items = copy, .count = is_present ? 1 : 0};
     return TT_OK;
 }
 
-static int not_there(struct cel_run *run, const struct tt_cel_value *of,
+static int fail_missing(struct cel_run *run, const struct tt_cel_value *of,
                      const struct tt_cel_value *key)
 {
     if (of->type == TT_CEL_LIST) {
@@ -126,28 +126,28 @@ static int find(struct cel_run *run, struct tt_cel_value of, const struct tt_cel
                 bool is_optional, struct tt_cel_value *ret)
 {
     struct tt_cel_value found = {.type = TT_CEL_NULL};
-    bool is_there = true;
+    bool is_present = true;
     if (of.type == TT_CEL_OPTIONAL) {
         is_optional = true;
-        is_there = of.count > 0;
-        of = is_there ? *of.items : of;
+        is_present = of.count > 0;
+        of = is_present ? *of.items : of;
     }
-    int r = is_there ? cel_find(run, &of, key, &found, &is_there) : TT_OK;
+    int r = is_present ? cel_find(run, &of, key, &found, &is_present) : TT_OK;
     if (r == TT_OK && found.type == TT_CEL_FAILED) {
         return cel_fail(run, "%.*s", TT_STR_ARG(found.text));
     }
     if (r == TT_OK && is_optional) {
-        return make_optional(run, &found, is_there, ret);
+        return new_optional(run, &found, is_present, ret);
     }
     *ret = found;
-    return r == TT_OK && !is_there ? not_there(run, &of, key) : r;
+    return r == TT_OK && !is_present ? fail_missing(run, &of, key) : r;
 }
 
 static int eval_select(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     struct tt_cel_value of;
     int r = eval(run, node->first, &of);
-    return r ? r : find(run, of, &node->literal, node->op == CEL_MAYBE_SELECT, ret);
+    return r ? r : find(run, of, &node->literal, node->op == CEL_OPT_SELECT, ret);
 }
 
 static int eval_has(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
@@ -164,7 +164,7 @@ static int eval_index(struct cel_run *run, const struct cel_node *node, struct t
     struct tt_cel_value of, key;
     int r = eval(run, node->first, &of);
     r = r ? r : eval(run, node->last, &key);
-    return r ? r : find(run, of, &key, node->op == CEL_MAYBE_INDEX, ret);
+    return r ? r : find(run, of, &key, node->op == CEL_OPT_INDEX, ret);
 }
 
 /* ---- logic ---- */
@@ -172,7 +172,7 @@ static int eval_index(struct cel_run *run, const struct cel_node *node, struct t
 static int eval_not(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     bool truth;
-    int r = eval_truth(run, node->first, &truth);
+    int r = eval_bool(run, node->first, &truth);
     *ret = cel_bool(!truth);
     return r;
 }
@@ -182,12 +182,12 @@ static int eval_logic(struct cel_run *run, const struct cel_node *node, struct t
 {
     bool deciding = node->op == CEL_OR;
     bool left, right;
-    int r = eval_truth(run, node->first, &left);
+    int r = eval_bool(run, node->first, &left);
     if (r == TT_OK && left == deciding) {
         *ret = cel_bool(deciding);
         return TT_OK;
     }
-    int other = eval_truth(run, node->last, &right);
+    int other = eval_bool(run, node->last, &right);
     bool is_decided = other == TT_OK && right == deciding;
     *ret = cel_bool(is_decided ? deciding : !deciding);
     return is_decided ? TT_OK : r ? r : other;
@@ -196,7 +196,7 @@ static int eval_logic(struct cel_run *run, const struct cel_node *node, struct t
 static int eval_if(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     bool truth;
-    int r = eval_truth(run, node->first, &truth);
+    int r = eval_bool(run, node->first, &truth);
     return r ? r : eval(run, truth ? node->first->next : node->last, ret);
 }
 
@@ -255,9 +255,9 @@ static int eval_in(struct cel_run *run, const struct cel_node *node, struct tt_c
 
 /* ---- numbers ---- */
 
-static int overflow(struct cel_run *run, bool is_wrong, enum tt_cel_type type)
+static int overflow(struct cel_run *run, bool overflows, enum tt_cel_type type)
 {
-    return is_wrong
+    return overflows
                ? cel_fail(run, "%s overflow", type == TT_CEL_INT ? "integer" : "unsigned integer")
                : TT_OK;
 }
@@ -265,35 +265,35 @@ static int overflow(struct cel_run *run, bool is_wrong, enum tt_cel_type type)
 static int calculate_ints(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
                           const struct tt_cel_value *b, struct tt_cel_value *ret)
 {
-    bool is_wrong = (op == CEL_DIVIDE || op == CEL_MODULO) && a->i == INT64_MIN && b->i == -1;
+    bool overflows = (op == CEL_DIVIDE || op == CEL_MODULO) && a->i == INT64_MIN && b->i == -1;
     ret->type = TT_CEL_INT;
     if (op == CEL_ADD) {
-        is_wrong = __builtin_add_overflow(a->i, b->i, &ret->i);
+        overflows = __builtin_add_overflow(a->i, b->i, &ret->i);
     } else if (op == CEL_SUBTRACT) {
-        is_wrong = __builtin_sub_overflow(a->i, b->i, &ret->i);
+        overflows = __builtin_sub_overflow(a->i, b->i, &ret->i);
     } else if (op == CEL_MULTIPLY) {
-        is_wrong = __builtin_mul_overflow(a->i, b->i, &ret->i);
-    } else if (!is_wrong) {
+        overflows = __builtin_mul_overflow(a->i, b->i, &ret->i);
+    } else if (!overflows) {
         ret->i = op == CEL_DIVIDE ? a->i / b->i : a->i % b->i;
     }
-    return overflow(run, is_wrong, TT_CEL_INT);
+    return overflow(run, overflows, TT_CEL_INT);
 }
 
 static int calculate_uints(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
                            const struct tt_cel_value *b, struct tt_cel_value *ret)
 {
-    bool is_wrong = false;
+    bool overflows = false;
     ret->type = TT_CEL_UINT;
     if (op == CEL_ADD) {
-        is_wrong = __builtin_add_overflow(a->u, b->u, &ret->u);
+        overflows = __builtin_add_overflow(a->u, b->u, &ret->u);
     } else if (op == CEL_SUBTRACT) {
-        is_wrong = __builtin_sub_overflow(a->u, b->u, &ret->u);
+        overflows = __builtin_sub_overflow(a->u, b->u, &ret->u);
     } else if (op == CEL_MULTIPLY) {
-        is_wrong = __builtin_mul_overflow(a->u, b->u, &ret->u);
+        overflows = __builtin_mul_overflow(a->u, b->u, &ret->u);
     } else {
         ret->u = op == CEL_DIVIDE ? a->u / b->u : a->u % b->u;
     }
-    return overflow(run, is_wrong, TT_CEL_UINT);
+    return overflow(run, overflows, TT_CEL_UINT);
 }
 
 static int calculate_doubles(struct cel_run *run, enum cel_op op, const struct tt_cel_value *a,
@@ -313,7 +313,7 @@ static int join(struct cel_run *run, const struct tt_cel_value *a, const struct 
     size_t size = a->text.len + b->text.len;
     char *text = tt_arena_alloc(run->arena, size + 1);
     if (text == NULL) {
-        return cel_full(run);
+        return cel_out_of_memory(run);
     }
     if (a->text.len > 0) {
         memcpy(text, a->text.ptr, a->text.len);
@@ -332,7 +332,7 @@ static int join_lists(struct cel_run *run, const struct tt_cel_value *a,
     struct tt_cel_value *items = tt_arena_alloc(run->arena, (count + 1) * sizeof *items);
     const struct tt_cel_value *parts[] = {a, b};
     if (items == NULL) {
-        return cel_full(run);
+        return cel_out_of_memory(run);
     }
     for (size_t i = 0; i < 2; i++) {
         struct cel_cursor cursor;
@@ -420,7 +420,7 @@ static int eval_search(struct cel_run *run, const struct cel_node *node, struct 
     int r = begin_loop(run, node, &cursor), failed = TT_OK;
     while (r == TT_OK && cel_next(&cursor, &run->slots[node->slot])) {
         bool truth;
-        int here = eval_truth(run, node->last, &truth);
+        int here = eval_bool(run, node->last, &truth);
         if (here == TT_OK && truth == deciding) {
             *ret = cel_bool(deciding);
             return TT_OK;
@@ -440,7 +440,7 @@ static int eval_exists_one(struct cel_run *run, const struct cel_node *node,
     int r = begin_loop(run, node, &cursor);
     while (r == TT_OK && cel_next(&cursor, &run->slots[node->slot])) {
         bool truth;
-        r = eval_truth(run, node->last, &truth);
+        r = eval_bool(run, node->last, &truth);
         count += truth ? 1 : 0;
     }
     *ret = cel_bool(count == 1);
@@ -448,9 +448,9 @@ static int eval_exists_one(struct cel_run *run, const struct cel_node *node,
 }
 
 /* Evaluates filter(x, predicate), map(x, value) or map(x, predicate, value). */
-static int eval_list_of(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
+static int eval_map_filter(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
-    const struct cel_node *which =
+    const struct cel_node *predicate =
         node->op == CEL_FILTER || node->count == 3 ? node->first->next : NULL;
     const struct cel_node *value = node->op == CEL_MAPPED ? node->last : NULL;
     struct cel_cursor cursor;
@@ -458,15 +458,15 @@ static int eval_list_of(struct cel_run *run, const struct cel_node *node, struct
     if (r) {
         return r;
     }
-    size_t room = cel_count(&cursor.of), count = 0;
-    struct tt_cel_value *items = tt_arena_alloc(run->arena, (room + 1) * sizeof *items);
+    size_t capacity = cel_count(&cursor.of), count = 0;
+    struct tt_cel_value *items = tt_arena_alloc(run->arena, (capacity + 1) * sizeof *items);
     if (items == NULL) {
-        return cel_full(run);
+        return cel_out_of_memory(run);
     }
-    while (r == TT_OK && count < room && cel_next(&cursor, &run->slots[node->slot])) {
-        bool is_wanted = true;
-        r = which != NULL ? eval_truth(run, which, &is_wanted) : TT_OK;
-        if (r == TT_OK && is_wanted) {
+    while (r == TT_OK && count < capacity && cel_next(&cursor, &run->slots[node->slot])) {
+        bool is_selected = true;
+        r = predicate != NULL ? eval_bool(run, predicate, &is_selected) : TT_OK;
+        if (r == TT_OK && is_selected) {
             items[count] = run->slots[node->slot];
             r = value != NULL ? eval(run, value, &items[count]) : TT_OK;
             count++;
@@ -477,22 +477,22 @@ static int eval_list_of(struct cel_run *run, const struct cel_node *node, struct
 }
 
 /* Evaluates optMap or optFlatMap. An empty optional stays empty. */
-static int eval_maybe_mapped(struct cel_run *run, const struct cel_node *node,
+static int eval_opt_map(struct cel_run *run, const struct cel_node *node,
                              struct tt_cel_value *ret)
 {
-    struct tt_cel_value of, made = {.type = TT_CEL_NULL};
+    struct tt_cel_value of, result = {.type = TT_CEL_NULL};
     int r = eval(run, node->first, &of);
     if (r || of.type != TT_CEL_OPTIONAL || of.count == 0) {
         *ret = of;
         return r || of.type == TT_CEL_OPTIONAL ? r : cel_no_overload(run);
     }
     run->slots[node->slot] = *of.items;
-    r = eval(run, node->last, &made);
-    if (r || node->op == CEL_MAYBE_MAPPED) {
-        return r ? r : make_optional(run, &made, true, ret);
+    r = eval(run, node->last, &result);
+    if (r || node->op == CEL_OPT_MAP) {
+        return r ? r : new_optional(run, &result, true, ret);
     }
-    *ret = made;
-    return made.type == TT_CEL_OPTIONAL ? TT_OK : cel_no_overload(run);
+    *ret = result;
+    return result.type == TT_CEL_OPTIONAL ? TT_OK : cel_no_overload(run);
 }
 
 /* ---- dispatch ---- */
@@ -505,9 +505,9 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
         [CEL_NAME] = eval_name,
         [CEL_SELECT] = eval_select,
         [CEL_HAS] = eval_has,
-        [CEL_MAYBE_SELECT] = eval_select,
+        [CEL_OPT_SELECT] = eval_select,
         [CEL_INDEX] = eval_index,
-        [CEL_MAYBE_INDEX] = eval_index,
+        [CEL_OPT_INDEX] = eval_index,
         [CEL_LIST] = eval_items,
         [CEL_MAP] = eval_items,
         [CEL_NOT] = eval_not,
@@ -516,7 +516,7 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
         [CEL_OR] = eval_logic,
         [CEL_IF] = eval_if,
         [CEL_EQUAL] = eval_equal,
-        [CEL_DIFFERENT] = eval_equal,
+        [CEL_NOT_EQUAL] = eval_equal,
         [CEL_LESS] = eval_order,
         [CEL_LESS_EQUAL] = eval_order,
         [CEL_GREATER] = eval_order,
@@ -531,26 +531,26 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
         [CEL_ALL] = eval_search,
         [CEL_EXISTS] = eval_search,
         [CEL_EXISTS_ONE] = eval_exists_one,
-        [CEL_FILTER] = eval_list_of,
-        [CEL_MAPPED] = eval_list_of,
-        [CEL_MAYBE_MAPPED] = eval_maybe_mapped,
-        [CEL_MAYBE_FLAT] = eval_maybe_mapped,
+        [CEL_FILTER] = eval_map_filter,
+        [CEL_MAPPED] = eval_map_filter,
+        [CEL_OPT_MAP] = eval_opt_map,
+        [CEL_OPT_FLAT_MAP] = eval_opt_map,
     };
     int r = cel_spend(run, 1);
     return r ? r : by_op[node->op](run, node, ret);
 }
 
-int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *given,
+int tt_cel_eval(const struct tt_cel *cel, const struct tt_cel_run *params,
                 struct tt_cel_value *ret_value, struct tt_err *err)
 {
-    struct cel_run run = {.arena = given->arena, .work = given->work};
-    run.slots = tt_arena_alloc(given->arena, (cel->slot_count + 1) * sizeof *run.slots);
+    struct cel_run run = {.arena = params->arena, .budget = params->budget};
+    run.slots = tt_arena_alloc(params->arena, (cel->slot_count + 1) * sizeof *run.slots);
     if (run.slots == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the expression exceeds the memory limit");
     }
     memset(run.slots, 0, (cel->slot_count + 1) * sizeof *run.slots);
-    if (cel->given_count > 0) {
-        memcpy(run.slots, given->values, cel->given_count * sizeof *run.slots);
+    if (cel->declared_count > 0) {
+        memcpy(run.slots, params->values, cel->declared_count * sizeof *run.slots);
     }
     int r = eval(&run, cel->root, ret_value);
     return r ? TT_FAIL(err, r, "%s", tt_err_cause(&run.err)) : TT_OK;

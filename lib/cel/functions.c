@@ -99,7 +99,7 @@ static int fn_double(struct cel_run *run, const struct tt_cel_value *args, size_
 
 /* Formats a double as Go does ("0.1", "1e+06"), with the fewest digits that round-trip. Returns
  * NULL if the arena is exhausted. */
-static const char *real_text(struct tt_arena *arena, double d)
+static const char *format_double(struct tt_arena *arena, double d)
 {
     char text[40] = "";
     int digits = 0; /* after the first digit */
@@ -137,12 +137,12 @@ static int fn_string(struct cel_run *run, const struct tt_cel_value *args, size_
     } else if (of->type == TT_CEL_UINT) {
         text = tt_arena_printf(run->arena, "%" PRIu64, of->u);
     } else if (of->type == TT_CEL_DOUBLE) {
-        text = real_text(run->arena, of->d);
+        text = format_double(run->arena, of->d);
     } else {
         return cel_no_overload(run);
     }
     *ret = tt_cel_text(tt_str_c(text));
-    return text != NULL ? TT_OK : cel_full(run);
+    return text != NULL ? TT_OK : cel_out_of_memory(run);
 }
 
 static int fn_bool(struct cel_run *run, const struct tt_cel_value *args, size_t count,
@@ -167,7 +167,7 @@ static int fn_type(struct cel_run *run, const struct tt_cel_value *args, size_t 
     return TT_OK;
 }
 
-static int fn_same(struct cel_run *run, const struct tt_cel_value *args, size_t count,
+static int fn_identity(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                    struct tt_cel_value *ret)
 {
     (void)run;
@@ -358,7 +358,7 @@ static const struct cel_function functions[] = {
     {"string", false, 1, 1, true, TT_CEL_STRING, fn_string},
     {"bool", false, 1, 1, true, TT_CEL_BOOL, fn_bool},
     {"type", false, 1, 1, true, TT_CEL_TYPE, fn_type},
-    {"dyn", false, 1, 1, false, TT_CEL_NULL, fn_same},
+    {"dyn", false, 1, 1, false, TT_CEL_NULL, fn_identity},
     {"optional.of", false, 1, 1, true, TT_CEL_OPTIONAL, fn_optional_of},
     {"optional.none", false, 0, 0, true, TT_CEL_OPTIONAL, fn_optional_none},
     {"hasValue", true, 1, 1, true, TT_CEL_BOOL, fn_has_value},
@@ -396,7 +396,7 @@ const struct cel_function *cel_function(struct tt_str name, bool is_method, size
     return NULL;
 }
 
-bool cel_is_elsewhere(struct tt_str name)
+bool cel_is_unsupported(struct tt_str name)
 {
     static const char *const names[] = {
         /* times, including the google.protobuf.Timestamp and Duration types */

@@ -15,9 +15,9 @@ enum cel_op {
     CEL_NAME,
     CEL_SELECT,       /* of.name */
     CEL_HAS,          /* has(of.name) */
-    CEL_MAYBE_SELECT, /* of.?name */
+    CEL_OPT_SELECT, /* of.?name */
     CEL_INDEX,        /* of[key] */
-    CEL_MAYBE_INDEX,  /* of[?key] */
+    CEL_OPT_INDEX,  /* of[?key] */
     CEL_LIST,
     CEL_MAP,
     CEL_NOT,
@@ -26,7 +26,7 @@ enum cel_op {
     CEL_OR,
     CEL_IF,
     CEL_EQUAL,
-    CEL_DIFFERENT,
+    CEL_NOT_EQUAL,
     CEL_LESS,
     CEL_LESS_EQUAL,
     CEL_GREATER,
@@ -45,8 +45,8 @@ enum cel_op {
     CEL_FILTER,
     CEL_MAPPED, /* e.map(x, value), e.map(x, predicate, value) */
     /* These bind the content of an optional value to `slot`. */
-    CEL_MAYBE_MAPPED, /* e.optMap(x, value) */
-    CEL_MAYBE_FLAT,   /* e.optFlatMap(x, optional value) */
+    CEL_OPT_MAP, /* e.optMap(x, value) */
+    CEL_OPT_FLAT_MAP,   /* e.optFlatMap(x, optional value) */
     CEL_OPS
 };
 struct cel_node {
@@ -62,20 +62,20 @@ struct cel_node {
 struct tt_cel {
     const struct cel_node *root;
     size_t slot_count;           /* variable slots per run, declared variables first */
-    size_t given_count;          /* number of declared variables */
+    size_t declared_count;          /* number of declared variables */
 };
 
 /* ---- evaluation ---- */
 
 struct cel_run {
     struct tt_arena *arena;
-    uint64_t *work;
+    uint64_t *budget;
     struct tt_cel_value *slots; /* variable values */
     struct tt_err err;          /* the most recent error */
 };
 int cel_fail(struct cel_run *run, const char *fmt, ...) TT_PRINTF(2, 3);
 int cel_no_overload(struct cel_run *run); /* reports an operand type mismatch */
-int cel_full(struct cel_run *run);        /* reports arena exhaustion */
+int cel_out_of_memory(struct cel_run *run);        /* reports arena exhaustion */
 int cel_spend(struct cel_run *run, uint64_t steps) TT_MUST_USE;
 
 /* ---- values (value.c) ---- */
@@ -117,7 +117,7 @@ struct cel_function {
     const char *name;            /* static */
     bool is_method;              /* x.name(...): x is the first argument */
     size_t count_min, count_max; /* number of arguments, including x */
-    bool is_always;              /* the result always has the type `returns` */
+    bool has_fixed_type;              /* the result always has the type `returns` */
     enum tt_cel_type returns;    /* valid if has_fixed_type */
     /* Receives `count` arguments, allocated in the run's arena. NULL marks a Kubernetes overload
      * that is not supported. */
@@ -128,7 +128,7 @@ struct cel_function {
 const struct cel_function *cel_function(struct tt_str name, bool is_method, size_t count,
                                         bool *ret_known);
 /* Reports whether `name` is a Kubernetes CEL function or namespace that is not supported. */
-bool cel_is_elsewhere(struct tt_str name);
+bool cel_is_unsupported(struct tt_str name);
 /* Implements indexOf and lastIndexOf for lists; `args` are the list and the item. */
 int cel_find_item(struct cel_run *run, const struct tt_cel_value *args, bool is_last,
                   struct tt_cel_value *ret) TT_MUST_USE;

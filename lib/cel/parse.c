@@ -31,10 +31,10 @@ struct parser {
     struct tt_err *err;               /* may be NULL */
 };
 
-static int read_either(struct parser *p, struct cel_node **ret);
+static int read_expr(struct parser *p, struct cel_node **ret);
 
 /* Reports an error with its position in Kubernetes' format: "ERROR: <input>:1:4: ...". */
-static int fail_as(struct parser *p, int code, size_t at, const char *why, struct tt_str what)
+static int fail_as(struct parser *p, int code, size_t at, const char *reason, struct tt_str what)
 {
     size_t line = 1, column = 1;
     for (size_t i = 0; i < at && i < p->reader.text.len; i++) {
@@ -43,18 +43,18 @@ static int fail_as(struct parser *p, int code, size_t at, const char *why, struc
         column = is_end ? 1 : column + 1;
     }
     what = tt_str_head(what, 64);
-    return TT_FAIL(p->err, code, "ERROR: <input>:%zu:%zu: %s%s%.*s%s", line, column, why,
+    return TT_FAIL(p->err, code, "ERROR: <input>:%zu:%zu: %s%s%.*s%s", line, column, reason,
                    what.len > 0 ? " '" : "", TT_STR_ARG(what), what.len > 0 ? "'" : "");
 }
 
-static int fail_at(struct parser *p, size_t at, const char *why, struct tt_str what)
+static int fail_at(struct parser *p, size_t at, const char *reason, struct tt_str what)
 {
-    return fail_as(p, TT_EINVALID, at, why, what);
+    return fail_as(p, TT_EINVALID, at, reason, what);
 }
 
-static int fail(struct parser *p, const char *why, struct tt_str what)
+static int fail(struct parser *p, const char *reason, struct tt_str what)
 {
-    return fail_at(p, p->token.at, why, what);
+    return fail_at(p, p->token.at, reason, what);
 }
 
 static int unexpected(struct parser *p)
@@ -67,17 +67,17 @@ static int unexpected(struct parser *p)
 static int next(struct parser *p)
 {
     int r = cel_token_read(&p->reader, &p->token);
-    return r ? fail(p, p->reader.why, TT_STR("")) : TT_OK;
+    return r ? fail(p, p->reader.reason, TT_STR("")) : TT_OK;
 }
 
-static bool is_sign(const struct parser *p, const char *sign)
+static bool is_punct(const struct parser *p, const char *punct)
 {
-    return p->token.kind == CEL_TOKEN_SIGN && tt_str_eq_c(p->token.text, sign);
+    return p->token.kind == CEL_TOKEN_PUNCT && tt_str_eq_c(p->token.text, punct);
 }
 
-static int expect(struct parser *p, const char *sign)
+static int expect(struct parser *p, const char *punct)
 {
-    return is_sign(p, sign) ? next(p) : unexpected(p);
+    return is_punct(p, punct) ? next(p) : unexpected(p);
 }
 
 /* ---- nodes ---- */
@@ -120,11 +120,11 @@ static int wrap(struct parser *p, enum cel_op op, struct cel_node **node)
 static int read_child(struct parser *p, struct cel_node *parent)
 {
     struct cel_node *child = NULL;
-    if (is_sign(p, "?") && (parent->op == CEL_LIST || parent->op == CEL_MAP)) {
+    if (is_punct(p, "?") && (parent->op == CEL_LIST || parent->op == CEL_MAP)) {
         return fail_as(p, TT_ENOTFOUND, p->token.at, "optional entries are not supported",
                        TT_STR(""));
     }
-    int r = read_either(p, &child);
+    int r = read_expr(p, &child);
     return r ? r : add(p, parent, child);
 }
 
@@ -132,12 +132,12 @@ static int read_child(struct parser *p, struct cel_node *parent)
 static int read_children(struct parser *p, struct cel_node *parent, const char *end)
 {
     int r = TT_OK;
-    bool has_more = !is_sign(p, end);
+    bool has_more = !is_punct(p, end);
     while (r == TT_OK && has_more) {
         r = read_child(p, parent);
-        has_more = r == TT_OK && is_sign(p, ",");
+        has_more = r == TT_OK && is_punct(p, ",");
         r = has_more ? next(p) : r;
-        has_more = has_more && !is_sign(p, end);
+        has_more = has_more && !is_punct(p, end);
     }
     return r ? r : expect(p, end);
 }
@@ -177,7 +177,7 @@ static int unknown(struct parser *p, size_t at, struct tt_str name)
     char text[128];
     (void)snprintf(text, sizeof text, "undeclared reference to '%.*s' (in container '')",
                    TT_STR_ARG(tt_str_head(name, 64)));
-    return fail_as(p, cel_is_elsewhere(name) ? TT_ENOTFOUND : TT_EINVALID, at, text, TT_STR(""));
+    return fail_as(p, cel_is_unsupported(name) ? TT_ENOTFOUND : TT_EINVALID, at, text, TT_STR(""));
 }
 
 /* Resolves the function of `call`, whose arguments have already been parsed. */
@@ -206,7 +206,7 @@ static int read_has(struct parser *p, struct cel_node **ret)
 {
     size_t at = p->token.at;
     int r = next(p);
-    r = r ? r : read_either(p, ret);
+    r = r ? r : read_expr(p, ret);
     if (r == TT_OK && (*ret)->op != CEL_SELECT) {
         return fail_at(p, at, "invalid argument to has() macro", TT_STR(""));
     }
@@ -226,8 +226,8 @@ static bool find_loop(struct tt_str name, enum cel_op *ret_op)
                  {"exists_one", CEL_EXISTS_ONE},
                  {"existsOne", CEL_EXISTS_ONE},
                  {"filter", CEL_FILTER},
-                 {"optMap", CEL_MAYBE_MAPPED},
-                 {"optFlatMap", CEL_MAYBE_FLAT},
+                 {"optMap", CEL_OPT_MAP},
+                 {"optFlatMap", CEL_OPT_FLAT_MAP},
                  {"map", CEL_MAPPED}};
     for (size_t i = 0; i < sizeof loops / sizeof loops[0]; i++) {
         if (tt_str_eq_c(name, loops[i].name)) {
@@ -244,7 +244,7 @@ static bool has_two_variables(const struct parser *p, enum cel_op op)
     struct cel_reader ahead = p->reader;
     struct cel_token token;
     return op >= CEL_ALL && op <= CEL_EXISTS_ONE && p->token.kind == CEL_TOKEN_NAME &&
-           cel_token_read(&ahead, &token) == TT_OK && token.kind == CEL_TOKEN_SIGN &&
+           cel_token_read(&ahead, &token) == TT_OK && token.kind == CEL_TOKEN_PUNCT &&
            tt_str_eq_c(token.text, ",");
 }
 
@@ -304,14 +304,14 @@ static int read_int(struct parser *p, bool is_negative, struct cel_node **ret)
 static int read_map(struct parser *p, struct cel_node *map)
 {
     int r = TT_OK;
-    bool has_more = !is_sign(p, "}");
+    bool has_more = !is_punct(p, "}");
     while (r == TT_OK && has_more) {
         r = read_child(p, map);
         r = r ? r : expect(p, ":");
         r = r ? r : read_child(p, map);
-        has_more = r == TT_OK && is_sign(p, ",");
+        has_more = r == TT_OK && is_punct(p, ",");
         r = has_more ? next(p) : r;
-        has_more = has_more && !is_sign(p, "}");
+        has_more = has_more && !is_punct(p, "}");
     }
     return r ? r : expect(p, "}");
 }
@@ -366,18 +366,18 @@ static int read_name(struct parser *p, struct cel_node **ret)
         return read_literal(p, tt_cel_json(NULL), ret);
     }
     int r = next(p);
-    bool has_prefix = r == TT_OK && tt_str_eq_c(name, "optional") && is_sign(p, ".") &&
+    bool has_prefix = r == TT_OK && tt_str_eq_c(name, "optional") && is_punct(p, ".") &&
                       !find_variable(p, name, &slot);
     r = has_prefix ? read_prefixed(p, name, &name) : r;
     return r                 ? r
-           : is_sign(p, "(") ? read_call(p, name, at, ret)
+           : is_punct(p, "(") ? read_call(p, name, at, ret)
                              : read_plain_name(p, name, at, ret);
 }
 
 static int read_brackets(struct parser *p, struct cel_node **ret)
 {
-    bool is_list = is_sign(p, "["), is_map = is_sign(p, "{");
-    if (!is_list && !is_map && !is_sign(p, "(")) {
+    bool is_list = is_punct(p, "["), is_map = is_punct(p, "{");
+    if (!is_list && !is_map && !is_punct(p, "(")) {
         return unexpected(p);
     }
     int r = next(p);
@@ -385,7 +385,7 @@ static int read_brackets(struct parser *p, struct cel_node **ret)
         r = r ? r : node_new(p, is_list ? CEL_LIST : CEL_MAP, ret);
         return r ? r : is_list ? read_children(p, *ret, "]") : read_map(p, *ret);
     }
-    r = r ? r : read_either(p, ret);
+    r = r ? r : read_expr(p, ret);
     return r ? r : expect(p, ")");
 }
 
@@ -409,7 +409,7 @@ static int read_primary(struct parser *p, struct cel_node **ret)
     case CEL_TOKEN_BYTES:
         value.type = TT_CEL_BYTES;
         return read_literal(p, value, ret);
-    case CEL_TOKEN_SIGN:
+    case CEL_TOKEN_PUNCT:
         return read_brackets(p, ret);
     case CEL_TOKEN_END:
         break;
@@ -426,7 +426,7 @@ static int read_method(struct parser *p, struct tt_str name, size_t at, struct c
     if (r == TT_OK && find_loop(name, &loop)) {
         return read_loop(p, loop, node);
     }
-    if (r == TT_OK && cel_is_elsewhere(name)) { /* reject early: its arguments may bind variables */
+    if (r == TT_OK && cel_is_unsupported(name)) { /* reject early: its arguments may bind variables */
         return unknown(p, at, name);
     }
     r = r ? r : wrap(p, CEL_CALL, node);
@@ -458,7 +458,7 @@ static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *
     static const struct {
         const char *text; /* escape sequence */
         const char *as;   /* replacement */
-    } signs[] = {
+    } escapes[] = {
         {"__underscores__", "__"}, {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}};
     struct tt_str word = reserved_word(name);
     TT_AUTO_BUF struct tt_buf field;
@@ -468,12 +468,12 @@ static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *
         return TT_OK;
     }
     while (name.len > 0) {
-        size_t i = 0, count = sizeof signs / sizeof signs[0];
-        while (i < count && !tt_str_starts(name, tt_str_c(signs[i].text))) {
+        size_t i = 0, count = sizeof escapes / sizeof escapes[0];
+        while (i < count && !tt_str_starts(name, tt_str_c(escapes[i].text))) {
             i++;
         }
-        tt_buf_str(&field, i < count ? tt_str_c(signs[i].as) : tt_str_head(name, 1));
-        name = tt_str_skip(name, i < count ? strlen(signs[i].text) : 1);
+        tt_buf_str(&field, i < count ? tt_str_c(escapes[i].as) : tt_str_head(name, 1));
+        name = tt_str_skip(name, i < count ? strlen(escapes[i].text) : 1);
     }
     const char *copy = tt_arena_strndup(p->arena, field.ptr, field.len);
     *ret_field = tt_str(copy, field.len);
@@ -485,7 +485,7 @@ static int read_field_name(struct parser *p, struct tt_str name, struct tt_str *
 /* Parses a field selection or method call after the '.'. */
 static int read_select(struct parser *p, struct cel_node **node)
 {
-    bool is_optional = is_sign(p, "?");
+    bool is_optional = is_punct(p, "?");
     int r = is_optional ? next(p) : TT_OK;
     struct tt_str name = p->token.text;
     size_t at = p->token.at;
@@ -493,11 +493,11 @@ static int read_select(struct parser *p, struct cel_node **node)
         return unexpected(p);
     }
     r = r ? r : next(p);
-    if (r == TT_OK && !is_optional && is_sign(p, "(")) {
+    if (r == TT_OK && !is_optional && is_punct(p, "(")) {
         return read_method(p, name, at, node);
     }
     r = r ? r : read_field_name(p, name, &name);
-    r = r ? r : wrap(p, is_optional ? CEL_MAYBE_SELECT : CEL_SELECT, node);
+    r = r ? r : wrap(p, is_optional ? CEL_OPT_SELECT : CEL_SELECT, node);
     if (r == TT_OK) {
         (*node)->literal = tt_cel_text(name);
     }
@@ -507,9 +507,9 @@ static int read_select(struct parser *p, struct cel_node **node)
 /* Parses an index after the '['. */
 static int read_index(struct parser *p, struct cel_node **node)
 {
-    bool is_optional = is_sign(p, "?");
+    bool is_optional = is_punct(p, "?");
     int r = is_optional ? next(p) : TT_OK;
-    r = r ? r : wrap(p, is_optional ? CEL_MAYBE_INDEX : CEL_INDEX, node);
+    r = r ? r : wrap(p, is_optional ? CEL_OPT_INDEX : CEL_INDEX, node);
     r = r ? r : read_child(p, *node);
     return r ? r : expect(p, "]");
 }
@@ -517,8 +517,8 @@ static int read_index(struct parser *p, struct cel_node **node)
 static int read_member(struct parser *p, struct cel_node **ret)
 {
     int r = read_primary(p, ret);
-    while (r == TT_OK && (is_sign(p, ".") || is_sign(p, "["))) {
-        bool is_select = is_sign(p, ".");
+    while (r == TT_OK && (is_punct(p, ".") || is_punct(p, "["))) {
+        bool is_select = is_punct(p, ".");
         r = next(p);
         r = r ? r : is_select ? read_select(p, ret) : read_index(p, ret);
     }
@@ -529,8 +529,8 @@ static int read_member(struct parser *p, struct cel_node **ret)
 
 static int read_unary(struct parser *p, struct cel_node **ret)
 {
-    bool is_not = is_sign(p, "!");
-    if (!is_not && !is_sign(p, "-")) {
+    bool is_not = is_punct(p, "!");
+    if (!is_not && !is_punct(p, "-")) {
         return read_member(p, ret);
     }
     if (++p->depth > CEL_DEPTH_MAX) {
@@ -557,12 +557,12 @@ static const struct infix *find_operator(const struct parser *p, unsigned level)
 {
     static const struct infix operators[] = {
         {"||", CEL_OR, 1},        {"&&", CEL_AND, 2},           {"==", CEL_EQUAL, 3},
-        {"!=", CEL_DIFFERENT, 3}, {"<", CEL_LESS, 3},           {"<=", CEL_LESS_EQUAL, 3},
+        {"!=", CEL_NOT_EQUAL, 3}, {"<", CEL_LESS, 3},           {"<=", CEL_LESS_EQUAL, 3},
         {">", CEL_GREATER, 3},    {">=", CEL_GREATER_EQUAL, 3}, {"in", CEL_IN, 3},
         {"+", CEL_ADD, 4},        {"-", CEL_SUBTRACT, 4},       {"*", CEL_MULTIPLY, 5},
         {"/", CEL_DIVIDE, 5},     {"%", CEL_MODULO, 5}};
     bool is_word = p->token.kind == CEL_TOKEN_NAME;
-    if (!is_word && p->token.kind != CEL_TOKEN_SIGN) {
+    if (!is_word && p->token.kind != CEL_TOKEN_PUNCT) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++) {
@@ -587,13 +587,13 @@ static int read_binary(struct parser *p, unsigned level, struct cel_node **ret)
     return r;
 }
 
-static int read_either(struct parser *p, struct cel_node **ret)
+static int read_expr(struct parser *p, struct cel_node **ret)
 {
     if (++p->depth > CEL_DEPTH_MAX) {
         return fail(p, "expression recursion limit exceeded", TT_STR(""));
     }
     int r = read_binary(p, 1, ret);
-    if (r == TT_OK && is_sign(p, "?")) {
+    if (r == TT_OK && is_punct(p, "?")) {
         struct cel_node *right = NULL;
         r = next(p);
         r = r ? r : wrap(p, CEL_IF, ret);
@@ -620,11 +620,11 @@ int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_c
         return TT_FAIL(err, TT_ETOOLARGE, "ERROR: <input>:1:1: the expression is too large");
     }
     int r = next(&p);
-    r = r ? r : read_either(&p, &root);
+    r = r ? r : read_expr(&p, &root);
     if (r == TT_OK && p.token.kind != CEL_TOKEN_END) {
         return unexpected(&p);
     }
-    *cel = (struct tt_cel){.root = root, .slot_count = p.slot_count, .given_count = names->count};
+    *cel = (struct tt_cel){.root = root, .slot_count = p.slot_count, .declared_count = names->count};
     *ret_cel = cel;
     return r;
 }
@@ -632,13 +632,13 @@ int tt_cel_compile(struct tt_arena *arena, struct tt_str text, const struct tt_c
 bool tt_cel_may_be(const struct tt_cel *cel, enum tt_cel_type type)
 {
     const struct cel_node *root = cel->root;
-    bool is_truth = (root->op >= CEL_EQUAL && root->op <= CEL_IN) || root->op == CEL_NOT ||
+    bool is_boolean = (root->op >= CEL_EQUAL && root->op <= CEL_IN) || root->op == CEL_NOT ||
                     root->op == CEL_AND || root->op == CEL_OR || root->op == CEL_HAS ||
                     (root->op >= CEL_ALL && root->op <= CEL_EXISTS_ONE);
-    if (is_truth) {
+    if (is_boolean) {
         return type == TT_CEL_BOOL;
     }
-    if (root->op == CEL_CALL && root->function->is_always) {
+    if (root->op == CEL_CALL && root->function->has_fixed_type) {
         return root->function->returns == type;
     }
     return root->op != CEL_LITERAL || root->literal.type == type;

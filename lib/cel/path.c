@@ -3,7 +3,7 @@
 
 struct walk {
     size_t variable;                                                   /* slot of the variable */
-    bool (*look)(void *ctx, const struct tt_str *names, size_t count);
+    bool (*callback)(void *ctx, const struct tt_str *names, size_t count);
     void *ctx;
     struct tt_str names[CEL_DEPTH_MAX];                                /* the current path */
     size_t count;
@@ -12,7 +12,7 @@ struct walk {
 /* Reports whether `node` is the variable or a chain of selections on it, and collects the names. */
 static bool read_path(struct walk *walk, const struct cel_node *node)
 {
-    bool is_select = node->op == CEL_SELECT || node->op == CEL_HAS || node->op == CEL_MAYBE_SELECT;
+    bool is_select = node->op == CEL_SELECT || node->op == CEL_HAS || node->op == CEL_OPT_SELECT;
     if (node->op == CEL_NAME) {
         walk->count = 0;
         return node->slot == walk->variable;
@@ -28,7 +28,7 @@ static bool read_path(struct walk *walk, const struct cel_node *node)
 static bool visit(struct walk *walk, const struct cel_node *node)
 {
     if (read_path(walk, node)) {
-        return walk->look(walk->ctx, walk->names, walk->count);
+        return walk->callback(walk->ctx, walk->names, walk->count);
     }
     for (const struct cel_node *child = node->first; child != NULL; child = child->next) {
         if (!visit(walk, child)) {
@@ -39,8 +39,8 @@ static bool visit(struct walk *walk, const struct cel_node *node)
 }
 
 bool tt_cel_each_path(const struct tt_cel *cel, size_t variable,
-                      bool (*look)(void *ctx, const struct tt_str *names, size_t count), void *ctx)
+                      bool (*callback)(void *ctx, const struct tt_str *names, size_t count), void *ctx)
 {
-    struct walk walk = {.variable = variable, .look = look, .ctx = ctx};
+    struct walk walk = {.variable = variable, .callback = callback, .ctx = ctx};
     return visit(&walk, cel->root);
 }

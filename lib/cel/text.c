@@ -6,7 +6,7 @@
 /* The base cost of compiling a regular expression, and the cost charged when compilation fails. */
 enum { PATTERN_WORK = 500, PATTERN_WORK_MAX = 32 << 10 };
 
-static bool are_texts(const struct tt_cel_value *args, size_t count)
+static bool are_strings(const struct tt_cel_value *args, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (args[i].type != TT_CEL_STRING) {
@@ -26,7 +26,7 @@ static char *copy(struct cel_run *run, struct tt_str text)
 static int fn_contains(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                        struct tt_cel_value *ret)
 {
-    if (!are_texts(args, count)) {
+    if (!are_strings(args, count)) {
         return cel_no_overload(run);
     }
     *ret = cel_bool(args[1].text.len == 0 || tt_str_find_str(args[0].text, args[1].text) >= 0);
@@ -37,32 +37,32 @@ static int fn_starts_with(struct cel_run *run, const struct tt_cel_value *args, 
                           struct tt_cel_value *ret)
 {
     *ret = cel_bool(tt_str_starts(args[0].text, args[1].text));
-    return are_texts(args, count) ? cel_spend(run, args[1].text.len / 64) : cel_no_overload(run);
+    return are_strings(args, count) ? cel_spend(run, args[1].text.len / 64) : cel_no_overload(run);
 }
 
 static int fn_ends_with(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                         struct tt_cel_value *ret)
 {
     *ret = cel_bool(tt_str_ends(args[0].text, args[1].text));
-    return are_texts(args, count) ? cel_spend(run, args[1].text.len / 64) : cel_no_overload(run);
+    return are_strings(args, count) ? cel_spend(run, args[1].text.len / 64) : cel_no_overload(run);
 }
 
 static int fn_matches(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                       struct tt_cel_value *ret)
 {
-    struct tt_pattern *pattern;
-    int r = are_texts(args, count) ? cel_spend(run, PATTERN_WORK) : cel_no_overload(run);
+    struct tt_regex *pattern;
+    int r = are_strings(args, count) ? cel_spend(run, PATTERN_WORK) : cel_no_overload(run);
     if (r) {
         return r;
     }
     tt_err_init(&run->err);
-    r = tt_pattern_new(run->arena, args[1].text, &pattern, &run->err);
+    r = tt_regex_new(run->arena, args[1].text, &pattern, &run->err);
     if (r) { /* a failed compilation may have been expensive */
         int spent = cel_spend(run, PATTERN_WORK_MAX);
         return spent ? spent : r;
     }
-    *ret = cel_bool(tt_pattern_matches(pattern, args[0].text, run->work));
-    return cel_spend(run, tt_pattern_work(pattern));
+    *ret = cel_bool(tt_regex_matches(pattern, args[0].text, run->budget));
+    return cel_spend(run, tt_regex_cost(pattern));
 }
 
 /* ---- positions ---- */
@@ -135,7 +135,7 @@ static int fn_substring(struct cel_run *run, const struct tt_cel_value *args, si
 static int find_text(struct cel_run *run, const struct tt_cel_value *args, bool is_last,
                      struct tt_cel_value *ret)
 {
-    if (!are_texts(args, 2)) {
+    if (!are_strings(args, 2)) {
         return cel_no_overload(run);
     }
     struct tt_str text = args[0].text, needle = args[1].text;
@@ -179,7 +179,7 @@ static int change_case(struct cel_run *run, const struct tt_cel_value *args, cha
 {
     char *text = copy(run, args[0].text);
     if (args[0].type != TT_CEL_STRING || text == NULL) {
-        return text != NULL ? cel_no_overload(run) : cel_full(run);
+        return text != NULL ? cel_no_overload(run) : cel_out_of_memory(run);
     }
     for (size_t i = 0; i < args[0].text.len; i++) {
         text[i] = (char)(text[i] >= first && text[i] <= first + 25 ? text[i] ^ 0x20 : text[i]);
@@ -206,7 +206,7 @@ static int fn_trim(struct cel_run *run, const struct tt_cel_value *args, size_t 
                    struct tt_cel_value *ret)
 {
     *ret = tt_cel_text(tt_str_trim(args[0].text));
-    return are_texts(args, count) ? cel_spend(run, args[0].text.len / 16) : cel_no_overload(run);
+    return are_strings(args, count) ? cel_spend(run, args[0].text.len / 16) : cel_no_overload(run);
 }
 
 /* Counts the non-overlapping occurrences of `part` in `text`, up to `count_max`. */
@@ -229,7 +229,7 @@ static size_t limit_of(const struct tt_cel_value *args, size_t count, size_t ind
 static int fn_replace(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                       struct tt_cel_value *ret)
 {
-    if (!are_texts(args, 3) || (count > 3 && args[3].type != TT_CEL_INT) || args[1].text.len == 0) {
+    if (!are_strings(args, 3) || (count > 3 && args[3].type != TT_CEL_INT) || args[1].text.len == 0) {
         return cel_no_overload(run);
     }
     struct tt_str rest = args[0].text, from = args[1].text, to = args[2].text;
@@ -237,7 +237,7 @@ static int fn_replace(struct cel_run *run, const struct tt_cel_value *args, size
     int r = cel_spend(run, 1 + rest.len / 16 + parts * (1 + to.len / 16));
     char *out = r ? NULL : tt_arena_alloc(run->arena, rest.len + parts * to.len + 1);
     if (out == NULL) {
-        return r ? r : cel_full(run);
+        return r ? r : cel_out_of_memory(run);
     }
     for (size_t i = 0; i < parts; i++) {
         size_t at = (size_t)tt_str_find_str(rest, from);
@@ -255,20 +255,20 @@ static int fn_split(struct cel_run *run, const struct tt_cel_value *args, size_t
                     struct tt_cel_value *ret)
 {
     size_t limit = limit_of(args, count, 2);
-    if (!are_texts(args, 2) || (count > 2 && args[2].type != TT_CEL_INT) || args[1].text.len == 0) {
+    if (!are_strings(args, 2) || (count > 2 && args[2].type != TT_CEL_INT) || args[1].text.len == 0) {
         return cel_no_overload(run);
     }
-    struct tt_str rest = args[0].text, mark = args[1].text;
-    size_t parts = limit > 0 ? count_parts(rest, mark, limit - 1) + 1 : 0;
+    struct tt_str rest = args[0].text, separator = args[1].text;
+    size_t parts = limit > 0 ? count_parts(rest, separator, limit - 1) + 1 : 0;
     int r = cel_spend(run, 1 + rest.len / 16 + parts);
     struct tt_cel_value *items = r ? NULL : tt_arena_alloc(run->arena, (parts + 1) * sizeof *items);
     if (items == NULL) {
-        return r ? r : cel_full(run);
+        return r ? r : cel_out_of_memory(run);
     }
     for (size_t i = 0; i < parts; i++) {
-        size_t at = i + 1 < parts ? (size_t)tt_str_find_str(rest, mark) : rest.len;
+        size_t at = i + 1 < parts ? (size_t)tt_str_find_str(rest, separator) : rest.len;
         items[i] = tt_cel_text(tt_str_head(rest, at));
-        rest = tt_str_skip(rest, at + mark.len);
+        rest = tt_str_skip(rest, at + separator.len);
     }
     *ret = (struct tt_cel_value){.type = TT_CEL_LIST, .items = items, .count = parts};
     return TT_OK;
@@ -277,11 +277,11 @@ static int fn_split(struct cel_run *run, const struct tt_cel_value *args, size_t
 static int fn_join(struct cel_run *run, const struct tt_cel_value *args, size_t count,
                    struct tt_cel_value *ret)
 {
-    struct tt_str mark = count > 1 ? args[1].text : TT_STR("");
+    struct tt_str separator = count > 1 ? args[1].text : TT_STR("");
     struct cel_cursor cursor;
     struct tt_cel_value item;
     size_t size = 0, used = 0, seen = 0;
-    if (args[0].type != TT_CEL_LIST || !are_texts(args + 1, count - 1)) {
+    if (args[0].type != TT_CEL_LIST || !are_strings(args + 1, count - 1)) {
         return cel_no_overload(run);
     }
     cel_cursor_init(&cursor, &args[0]);
@@ -289,16 +289,16 @@ static int fn_join(struct cel_run *run, const struct tt_cel_value *args, size_t 
         if (item.type != TT_CEL_STRING) {
             return cel_no_overload(run);
         }
-        size += item.text.len + mark.len;
+        size += item.text.len + separator.len;
     }
     int r = cel_spend(run, 1 + size / 16);
     char *out = r ? NULL : tt_arena_alloc(run->arena, size + 1);
     if (out == NULL) {
-        return r ? r : cel_full(run);
+        return r ? r : cel_out_of_memory(run);
     }
     cel_cursor_init(&cursor, &args[0]);
     while (cel_next(&cursor, &item)) {
-        struct tt_str before = seen++ > 0 ? mark : TT_STR("");
+        struct tt_str before = seen++ > 0 ? separator : TT_STR("");
         memcpy(out + used, before.len > 0 ? before.ptr : "", before.len);
         memcpy(out + used + before.len, item.text.len > 0 ? item.text.ptr : "", item.text.len);
         used += before.len + item.text.len;

@@ -4,9 +4,9 @@
 
 enum { NUMBER_SIZE_MAX = 63, CODE_POINT_MAX = 0x10ffff };
 
-static int refuse(struct cel_reader *reader, const char *why)
+static int reject(struct cel_reader *reader, const char *reason)
 {
-    reader->why = why;
+    reader->reason = reason;
     return TT_EINVALID;
 }
 
@@ -93,10 +93,10 @@ static size_t digits_of(char c, bool is_bytes)
     static const struct {
         char c;               /* the x in \x41 */
         size_t digits;
-        bool is_of_text_only; /* not allowed in bytes literals */
+        bool is_string_only; /* not allowed in bytes literals */
     } escapes[] = {{'x', 2, false}, {'X', 2, false}, {'u', 4, true}, {'U', 8, true}};
     for (size_t i = 0; i < sizeof escapes / sizeof escapes[0]; i++) {
-        if (escapes[i].c == c && !(is_bytes && escapes[i].is_of_text_only)) {
+        if (escapes[i].c == c && !(is_bytes && escapes[i].is_string_only)) {
             return escapes[i].digits;
         }
     }
@@ -137,19 +137,19 @@ static int unescape(struct cel_reader *reader, struct tt_str body, bool is_bytes
     char *out = tt_arena_alloc(reader->arena, body.len + 4);
     size_t size = 0, i = 0;
     if (out == NULL) {
-        return refuse(reader, "the expression is too large");
+        return reject(reader, "the expression is too large");
     }
     while (i < body.len) {
         if (body.ptr[i] != '\\') {
             out[size++] = body.ptr[i++];
             continue;
         }
-        size_t made = 0;
-        size_t read = read_escape(tt_str_skip(body, i + 1), is_bytes, out + size, &made);
+        size_t written = 0;
+        size_t read = read_escape(tt_str_skip(body, i + 1), is_bytes, out + size, &written);
         if (read == 0) {
-            return refuse(reader, "Syntax error: invalid escape sequence in a string");
+            return reject(reader, "Syntax error: invalid escape sequence in a string");
         }
-        size += made;
+        size += written;
         i += read + 1;
     }
     *ret_text = tt_str(out, size);
@@ -165,13 +165,13 @@ static int read_text(struct cel_reader *reader, const struct quote *quote, size_
     while (i < rest.len && !tt_str_starts(tt_str_skip(rest, i), quote->mark)) {
         bool is_escape = rest.ptr[i] == '\\' && !quote->is_raw;
         if (rest.ptr[i] == '\n' && quote->mark.len == 1) {
-            return refuse(reader, "Syntax error: newline in a single-line string");
+            return reject(reader, "Syntax error: newline in a single-line string");
         }
         has_escape = has_escape || is_escape;
         i += is_escape ? 2 : 1;
     }
     if (i >= rest.len) {
-        return refuse(reader, "Syntax error: unterminated string");
+        return reject(reader, "Syntax error: unterminated string");
     }
     reader->at += prefix_size + i + quote->mark.len;
     ret->kind = quote->is_bytes ? CEL_TOKEN_BYTES : CEL_TOKEN_STRING;
@@ -224,19 +224,19 @@ static int read_number(struct cel_reader *reader, struct cel_token *ret)
     bool is_hex = tt_str_starts(rest, TT_STR("0x")) || tt_str_starts(rest, TT_STR("0X"));
     size_t size = count_digits(rest);
     size_t fraction = is_hex ? 0 : count_fraction(tt_str_skip(rest, size));
-    bool is_good = true;
+    bool is_valid = true;
     ret->kind = CEL_TOKEN_INT;
     if (is_hex) {
-        is_good = read_hex(rest, &size, &ret->number);
+        is_valid = read_hex(rest, &size, &ret->number);
     } else if (fraction > 0) {
         char text[NUMBER_SIZE_MAX + 1] = "";
         size += fraction;
-        is_good = size <= NUMBER_SIZE_MAX;
-        memcpy(text, rest.ptr, is_good ? size : 0);
+        is_valid = size <= NUMBER_SIZE_MAX;
+        memcpy(text, rest.ptr, is_valid ? size : 0);
         ret->kind = CEL_TOKEN_DOUBLE;
         ret->real = strtod(text, NULL);
     } else {
-        is_good = tt_str_to_u64(tt_str_head(rest, size), &ret->number);
+        is_valid = tt_str_to_u64(tt_str_head(rest, size), &ret->number);
     }
     if (fraction == 0 && size < rest.len && (rest.ptr[size] == 'u' || rest.ptr[size] == 'U')) {
         ret->kind = CEL_TOKEN_UINT;
@@ -244,8 +244,8 @@ static int read_number(struct cel_reader *reader, struct cel_token *ret)
     }
     reader->at += size;
     ret->text = tt_str_head(rest, size);
-    if (!is_good || (size < rest.len && is_word(rest.ptr[size]))) {
-        return refuse(reader, "Syntax error: invalid number");
+    if (!is_valid || (size < rest.len && is_word(rest.ptr[size]))) {
+        return reject(reader, "Syntax error: invalid number");
     }
     return TT_OK;
 }
@@ -266,7 +266,7 @@ static void skip_space(struct cel_reader *reader)
     }
 }
 
-static struct tt_str read_sign(struct tt_str rest)
+static struct tt_str read_punct(struct tt_str rest)
 {
     static const char *const pairs[] = {"&&", "||", "==", "!=", "<=", ">="};
     for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
@@ -298,9 +298,9 @@ int cel_token_read(struct cel_reader *reader, struct cel_token *ret_token)
     while (size < rest.len && is_word(rest.ptr[size])) {
         size++;
     }
-    ret_token->kind = size > 0 ? CEL_TOKEN_NAME : CEL_TOKEN_SIGN;
-    ret_token->text = size > 0 ? tt_str_head(rest, size) : read_sign(rest);
+    ret_token->kind = size > 0 ? CEL_TOKEN_NAME : CEL_TOKEN_PUNCT;
+    ret_token->text = size > 0 ? tt_str_head(rest, size) : read_punct(rest);
     reader->at += ret_token->text.len;
     return ret_token->text.len > 0 ? TT_OK
-                                   : refuse(reader, "Syntax error: token recognition error");
+                                   : reject(reader, "Syntax error: token recognition error");
 }

@@ -18,7 +18,7 @@ enum cel_token_kind {
     CEL_TOKEN_DOUBLE,
     CEL_TOKEN_STRING,
     CEL_TOKEN_BYTES,
-    CEL_TOKEN_SIGN, /* "&&", "(", ... */
+    CEL_TOKEN_PUNCT, /* "&&", "(", ... */
 };
 struct cel_token {
     enum cel_token_kind kind; /* determines which members are used */
@@ -31,7 +31,7 @@ struct cel_reader {
     struct tt_arena *arena; /* borrowed; for unescaped strings */
     struct tt_str text;     /* the expression */
     size_t at;              /* current byte offset */
-    const char *why;        /* static; the last error message */
+    const char *reason;        /* static; the last error message */
 };
 int cel_token_read(struct cel_reader *reader, struct cel_token *ret_token) TT_MUST_USE;
 

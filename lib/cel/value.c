@@ -125,7 +125,7 @@ bool cel_is_number(const struct tt_cel_value *value)
     return value->type == TT_CEL_INT || value->type == TT_CEL_UINT || value->type == TT_CEL_DOUBLE;
 }
 
-static double real_of(const struct tt_cel_value *value)
+static double to_double(const struct tt_cel_value *value)
 {
     return value->type == TT_CEL_INT    ? (double)value->i
            : value->type == TT_CEL_UINT ? (double)value->u
@@ -141,7 +141,7 @@ static bool compare_numbers(const struct tt_cel_value *a, const struct tt_cel_va
                             int *ret_order)
 {
     if (a->type == TT_CEL_DOUBLE || b->type == TT_CEL_DOUBLE) {
-        double x = real_of(a), y = real_of(b);
+        double x = to_double(a), y = to_double(b);
         *ret_order = sign(x<y, x> y);
         return !isnan(x) && !isnan(y);
     }

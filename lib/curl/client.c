@@ -25,8 +25,8 @@ enum {
     HEADERS_SIZE_MAX = 64 << 10, /* per response */
     METHOD_SIZE_MAX = 16,
     URL_SIZE_MAX = 8 << 10,
-    KEPT_CONNECTIONS_MAX = 64,
-    ANSWER_SIZE_LIMIT = 64 << 20, /* upper bound for response_size_max */
+    CACHED_CONNECTIONS_MAX = 64,
+    RESPONSE_SIZE_LIMIT = 64 << 20, /* upper bound for response_size_max */
 };
 enum state { RUNNING, CANCELLED, ENDED };
 
@@ -37,7 +37,7 @@ struct tt_web_client {
     struct tt_timer timer;       /* curl's timeout */
     size_t handle_count;         /* open libuv handles: the timer and one per socket */
     size_t call_count;           /* calls in progress */
-    size_t answers_size;         /* bytes reserved for responses */
+    size_t responses_size;         /* bytes reserved for responses */
     struct tt_list waiting;      /* calls waiting for a reservation */
     struct tt_web_limits limits;
     bool is_closing;             /* freed when the last handle closes */
@@ -55,22 +55,22 @@ struct tt_web_call {
     struct curl_slist *headers;    /* owned; request headers */
     struct tt_buf body;            /* response body */
     size_t size_max;               /* limit of body */
-    size_t room;                   /* share of responses_size; 0 until the body begins */
-    struct tt_list turn;           /* in client->waiting, or unlinked */
+    size_t reserved;                   /* share of responses_size; 0 until the body begins */
+    struct tt_list wait_link;           /* in client->waiting, or unlinked */
     size_t headers_size;           /* response header bytes so far */
-    const char *refusal;           /* static; why the call was rejected; NULL: it was not */
-    int refusal_code;              /* error code of the rejection */
+    const char *rejection;           /* static; why the call was rejected; NULL: it was not */
+    int rejection_code;              /* error code of the rejection */
     char message[CURL_ERROR_SIZE]; /* curl's error message */
     uint64_t deadline_ms;          /* on the loop's clock; 0: none */
     uint32_t redirects_left;
     bool is_safe;                  /* GET or HEAD: no side effects */
     bool is_sent;                  /* the request may have reached the server */
     struct tt_msg cancelled;       /* posted to the loop on cancel */
-    void (*done)(void *ctx, const struct tt_web_end *end);
+    void (*done)(void *ctx, const struct tt_web_result *end);
     void *ctx;
 };
 
-static bool is_sane(const struct tt_sm *sm, uint32_t state)
+static bool invariant(const struct tt_sm *sm, uint32_t state)
 {
     const struct tt_web_call *call = TT_CONTAINER_OF(sm, const struct tt_web_call, sm);
     return state == ENDED || (call->easy != NULL && call->client->call_count > 0);
@@ -80,7 +80,7 @@ static const struct tt_sm_state states[] = {
     [CANCELLED] = {"cancelled", TT_SM_BIT(ENDED), false},
     [ENDED] = {"ended", 0, true},
 };
-static const struct tt_sm_def machine = {"web", states, 3, is_sane};
+static const struct tt_sm_def machine = {"web", states, 3, invariant};
 
 /* Sets a curl option. The options used here fail only if memory is exhausted or libcurl was built
  * without a required feature. */
@@ -102,57 +102,57 @@ static void call_free(struct tt_web_call *call)
 }
 
 /* Reserves the call's maximum response size. Returns false if the call must wait. */
-static bool take_room(struct tt_web_call *call)
+static bool reserve_response(struct tt_web_call *call)
 {
     struct tt_web_client *client = call->client;
-    size_t most = client->limits.answers_size_max;
-    if (call->room == 0 && most > 0 && most - client->answers_size < call->size_max) {
+    size_t limit = client->limits.responses_size_max;
+    if (call->reserved == 0 && limit > 0 && limit - client->responses_size < call->size_max) {
         return false;
     }
-    client->answers_size += call->room == 0 ? call->size_max : 0;
-    call->room = call->size_max;
+    client->responses_size += call->reserved == 0 ? call->size_max : 0;
+    call->reserved = call->size_max;
     return true;
 }
 
 /* Releases the call's reservation and resumes waiting calls, which process their buffered bytes
  * before this function returns. */
-static void give_back_room(struct tt_web_call *call)
+static void release_response(struct tt_web_call *call)
 {
     struct tt_web_client *client = call->client;
-    tt_list_remove(&call->turn);
-    client->answers_size -= call->room;
-    call->room = 0;
+    tt_list_remove(&call->wait_link);
+    client->responses_size -= call->reserved;
+    call->reserved = 0;
     while (!tt_list_empty(&client->waiting)) {
-        struct tt_web_call *next = TT_CONTAINER_OF(client->waiting.next, struct tt_web_call, turn);
-        if (!take_room(next)) {
+        struct tt_web_call *next = TT_CONTAINER_OF(client->waiting.next, struct tt_web_call, wait_link);
+        if (!reserve_response(next)) {
             break;
         }
-        tt_list_remove(&next->turn);
+        tt_list_remove(&next->wait_link);
         /* finished() reports any rejection by on_body. */
         (void)client->curl.easy_pause(next->easy, CURLPAUSE_CONT);
     }
 }
 
-static void say(struct tt_web_call *call, struct tt_web_end *end)
+static void complete(struct tt_web_call *call, struct tt_web_result *end)
 {
-    end->is_too_large = call->refusal_code == TT_ETOOLARGE;
+    end->is_too_large = call->rejection_code == TT_ETOOLARGE;
     if (end->code != TT_OK && call->is_sent && !call->is_safe) {
         end->code = TT_ETIMEOUT;
     }
-    end->of = call;
+    end->call = call;
     tt_sm_move(&call->sm, ENDED);
     call->client->call_count--;
     call->done(call->ctx, end);
-    give_back_room(call);
+    release_response(call);
     tt_sm_fini(&call->sm);
     call_free(call);
 }
 
-struct tt_str tt_web_header(const struct tt_web_end *end, const char *name)
+struct tt_str tt_web_header(const struct tt_web_result *end, const char *name)
 {
     struct curl_header *header = NULL;
     CURLHcode r =
-        end->of->client->curl.easy_header(end->of->easy, name, 0, CURLH_HEADER, -1, &header);
+        end->call->client->curl.easy_header(end->call->easy, name, 0, CURLH_HEADER, -1, &header);
     return r == CURLHE_OK ? tt_str_c(header->value) : TT_STR("");
 }
 
@@ -210,7 +210,7 @@ static bool is_same_origin(const struct curl *curl, const char *from, const char
 }
 
 /* Restarts the call at the redirect target if that is allowed, and returns whether it did. */
-static bool follows(struct tt_web_call *call)
+static bool follow_redirect(struct tt_web_call *call)
 {
     const char *from = NULL, *to = NULL;
     const struct curl *curl = &call->client->curl;
@@ -225,7 +225,7 @@ static bool follows(struct tt_web_call *call)
     }
     call->redirects_left--;
     call->headers_size = 0;
-    give_back_room(call);
+    release_response(call);
     tt_buf_reset(&call->body);
     char *copy = tt_xstrdup(to); /* `to` is owned by the handle */
     SET(call, CURLOPT_URL, copy);
@@ -242,23 +242,23 @@ static void finished(struct tt_web_call *call, CURLcode result)
     long status = 0;
     CURLMcode removed = curl->multi_remove_handle(call->client->multi, call->easy);
     TT_ASSERT(removed == CURLM_OK);
-    bool is_good = result == CURLE_OK && call->refusal == NULL;
-    if (is_good && follows(call)) {
+    bool ok = result == CURLE_OK && call->rejection == NULL;
+    if (ok && follow_redirect(call)) {
         return;
     }
-    struct tt_web_end end = {.code = is_good ? TT_OK : code_of(result)};
-    if (is_good) {
+    struct tt_web_result end = {.code = ok ? TT_OK : code_of(result)};
+    if (ok) {
         CURLcode r = curl->easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
         TT_ASSERT(r == CURLE_OK);
         end.status = (uint32_t)status;
         end.body = tt_buf_view(&call->body);
-    } else if (call->refusal != NULL) {
-        end.code = call->refusal_code;
-        end.message = call->refusal;
+    } else if (call->rejection != NULL) {
+        end.code = call->rejection_code;
+        end.message = call->rejection;
     } else {
         end.message = call->message[0] != '\0' ? call->message : curl->easy_strerror(result);
     }
-    say(call, &end);
+    complete(call, &end);
 }
 
 static void collect(struct tt_web_client *client)
@@ -276,7 +276,7 @@ static void collect(struct tt_web_client *client)
 
 /* ---- loop integration ---- */
 
-static void act(struct tt_web_client *client, curl_socket_t fd, int events)
+static void drive_curl(struct tt_web_client *client, curl_socket_t fd, int events)
 {
     int running;
     tt_loop_mark(client->loop, "http");
@@ -287,7 +287,7 @@ static void act(struct tt_web_client *client, curl_socket_t fd, int events)
 
 static void on_timer(struct tt_timer *timer)
 {
-    act(TT_CONTAINER_OF(timer, struct tt_web_client, timer), CURL_SOCKET_TIMEOUT, 0);
+    drive_curl(TT_CONTAINER_OF(timer, struct tt_web_client, timer), CURL_SOCKET_TIMEOUT, 0);
 }
 
 static int set_timer(CURLM *multi, long delay_ms, void *ctx)
@@ -308,13 +308,13 @@ static void on_socket(uv_poll_t *poll, int status, int events)
     uv_os_fd_t fd;
     int r = uv_fileno((uv_handle_t *)poll, &fd);
     TT_ASSERT(r == 0);
-    act(watcher->client, fd,
+    drive_curl(watcher->client, fd,
         status < 0 ? CURL_CSELECT_ERR
                    : ((events & UV_READABLE) != 0 ? CURL_CSELECT_IN : 0) |
                          ((events & UV_WRITABLE) != 0 ? CURL_CSELECT_OUT : 0));
 }
 
-static void let_go(struct tt_web_client *client)
+static void client_unref(struct tt_web_client *client)
 {
     if (--client->handle_count == 0) {
         tt_free(client);
@@ -324,7 +324,7 @@ static void let_go(struct tt_web_client *client)
 static void watcher_closed(uv_handle_t *handle)
 {
     struct watcher *watcher = handle->data;
-    let_go(watcher->client);
+    client_unref(watcher->client);
     tt_free(watcher);
 }
 
@@ -376,7 +376,7 @@ static int start_curl(struct tt_web_client *client, struct tt_err *err)
     (void)curl->multi_setopt(multi, CURLMOPT_SOCKETDATA, client);
     (void)curl->multi_setopt(multi, CURLMOPT_TIMERFUNCTION, set_timer);
     (void)curl->multi_setopt(multi, CURLMOPT_TIMERDATA, client);
-    (void)curl->multi_setopt(multi, CURLMOPT_MAXCONNECTS, (long)KEPT_CONNECTIONS_MAX);
+    (void)curl->multi_setopt(multi, CURLMOPT_MAXCONNECTS, (long)CACHED_CONNECTIONS_MAX);
     client->multi = multi;
     return TT_OK;
 }
@@ -392,14 +392,14 @@ struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_we
     return client;
 }
 
-size_t tt_web_answers_size(const struct tt_web_client *client)
+size_t tt_web_responses_size(const struct tt_web_client *client)
 {
-    return client->answers_size;
+    return client->responses_size;
 }
 
 static void timer_closed(struct tt_timer *timer)
 {
-    let_go(TT_CONTAINER_OF(timer, struct tt_web_client, timer));
+    client_unref(TT_CONTAINER_OF(timer, struct tt_web_client, timer));
 }
 
 void tt_web_client_close(struct tt_web_client *client)
@@ -418,23 +418,23 @@ void tt_web_client_close(struct tt_web_client *client)
 
 /* ---- transfer callbacks ---- */
 
-static void refuse(struct tt_web_call *call, int code, const char *why)
+static void reject(struct tt_web_call *call, int code, const char *reason)
 {
-    call->refusal = why;
-    call->refusal_code = code;
+    call->rejection = reason;
+    call->rejection_code = code;
 }
 
 static size_t on_body(char *bytes, size_t one, size_t size, void *ctx)
 {
     struct tt_web_call *call = ctx;
     (void)one;
-    if (!take_room(call)) { /* curl redelivers the bytes on resume */
-        tt_list_push_back(&call->client->waiting, &call->turn);
+    if (!reserve_response(call)) { /* curl redelivers the bytes on resume */
+        tt_list_push_back(&call->client->waiting, &call->wait_link);
         return CURL_WRITEFUNC_PAUSE;
     }
     tt_buf_append(&call->body, bytes, size);
     if (!tt_buf_ok(&call->body)) {
-        refuse(call, TT_ETOOLARGE, "the response exceeds the size limit");
+        reject(call, TT_ETOOLARGE, "the response exceeds the size limit");
         return 0;
     }
     return size;
@@ -447,7 +447,7 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *ctx)
     (void)one;
     call->headers_size += size;
     if (call->headers_size > HEADERS_SIZE_MAX) {
-        refuse(call, TT_ETOOLARGE, "the response headers exceed the size limit");
+        reject(call, TT_ETOOLARGE, "the response headers exceed the size limit");
         return 0;
     }
     return size;
@@ -460,7 +460,7 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
     struct tt_web_call *call = ctx;
     (void)purpose;
     if (tt_address_is_metadata(&address->addr)) {
-        refuse(call, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
+        reject(call, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
         return CURL_SOCKET_BAD;
     }
     return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
@@ -502,13 +502,13 @@ static bool is_printable(struct tt_str text)
 }
 
 /* Reports whether a header controls framing or routing, which callers may not set. */
-static bool is_ours(struct tt_str name)
+static bool is_reserved_header(struct tt_str name)
 {
-    static const char *const ours[] = {"host",    "content-length",      "transfer-encoding",
+    static const char *const names[] = {"host",    "content-length",      "transfer-encoding",
                                        "expect",  "connection",          "upgrade",
                                        "trailer", "proxy-authorization", "te"};
-    for (size_t i = 0; i < sizeof ours / sizeof ours[0]; i++) {
-        if (tt_str_eq_nocase(name, tt_str_c(ours[i]))) {
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (tt_str_eq_nocase(name, tt_str_c(names[i]))) {
             return true;
         }
     }
@@ -544,7 +544,7 @@ static int set_headers(struct tt_web_call *call, const struct tt_web_request *re
     for (size_t i = 0; r == TT_OK && i < request->header_count; i++) {
         const struct tt_web_header *header = &request->headers[i];
         has_type = has_type || tt_str_eq_nocase(header->name, TT_STR("content-type"));
-        r = is_ours(header->name) ? TT_FAIL(err, TT_EINVALID, "the header %.*s cannot be set",
+        r = is_reserved_header(header->name) ? TT_FAIL(err, TT_EINVALID, "the header %.*s cannot be set",
                                             TT_STR_ARG(header->name))
                                   : add_header(call, header->name, header->value, err);
     }
@@ -690,9 +690,9 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
                  struct tt_web_call **ret_call, struct tt_err *err)
 {
     size_t size_max =
-        request->answer_size_max > 0 ? request->answer_size_max : TT_WEB_ANSWER_SIZE_DEFAULT;
-    TT_ASSERT(request->done != NULL && size_max <= ANSWER_SIZE_LIMIT);
-    TT_ASSERT(client->limits.answers_size_max == 0 || size_max <= client->limits.answers_size_max);
+        request->response_size_max > 0 ? request->response_size_max : TT_WEB_RESPONSE_SIZE_DEFAULT;
+    TT_ASSERT(request->done != NULL && size_max <= RESPONSE_SIZE_LIMIT);
+    TT_ASSERT(client->limits.responses_size_max == 0 || size_max <= client->limits.responses_size_max);
     if (client->call_count == client->limits.calls_max) {
         return TT_FAIL(err, TT_EBUSY, "too many concurrent requests");
     }
@@ -710,7 +710,7 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     TT_ASSERT(call->easy != NULL);
     tt_buf_init(&call->body, size_max);
     call->size_max = size_max;
-    tt_list_init(&call->turn);
+    tt_list_init(&call->wait_link);
     set_hooks(call, request);
     set_tls(call, request);
     r = set_method(call, request, err);
@@ -740,9 +740,9 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
 static void on_cancelled(struct tt_msg *msg)
 {
     struct tt_web_call *call = TT_CONTAINER_OF(msg, struct tt_web_call, cancelled);
-    struct tt_web_end end = {.code = TT_ECANCELED,
+    struct tt_web_result end = {.code = TT_ECANCELED,
                              .message = "cancelled before a response arrived"};
-    say(call, &end);
+    complete(call, &end);
 }
 
 void tt_web_cancel(struct tt_web_call *call)
@@ -751,10 +751,10 @@ void tt_web_cancel(struct tt_web_call *call)
         return; /* done is already pending */
     }
     tt_sm_move(&call->sm, CANCELLED);
-    tt_list_remove(&call->turn);
+    tt_list_remove(&call->wait_link);
     CURLMcode removed = call->client->curl.multi_remove_handle(call->client->multi, call->easy);
     TT_ASSERT(removed == CURLM_OK);
     call->cancelled.run = on_cancelled;
-    int r = tt_mailbox_post_answer(tt_loop_mailbox(call->client->loop), &call->cancelled);
+    int r = tt_mailbox_post_response(tt_loop_mailbox(call->client->loop), &call->cancelled);
     TT_ASSERT(r == TT_OK); /* the loop outlives its calls */
 }

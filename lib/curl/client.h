@@ -25,7 +25,7 @@
 #include "base/loop.h"
 #include "base/str.h"
 
-enum { TT_WEB_HEADERS_MAX = 64, TT_WEB_ANSWER_SIZE_DEFAULT = 256 << 10 };
+enum { TT_WEB_HEADERS_MAX = 64, TT_WEB_RESPONSE_SIZE_DEFAULT = 256 << 10 };
 
 struct tt_web_header {
     struct tt_str name;  /* an HTTP token */
@@ -40,16 +40,16 @@ enum tt_web_auth {
 };
 
 struct tt_web_call;
-struct tt_web_end {
+struct tt_web_result {
     int code;                     /* see the table at the top of this file */
     uint32_t status;              /* HTTP status; valid if code is TT_OK */
     struct tt_str body;           /* response body; valid if code is TT_OK */
     const char *message;          /* human-readable reason if code is not TT_OK */
     bool is_too_large;            /* the response exceeded a size limit */
-    const struct tt_web_call *of; /* for tt_web_header */
+    const struct tt_web_call *call; /* for tt_web_header */
 };
 /* Returns the value of a response header, or an empty string if it is absent. */
-struct tt_str tt_web_header(const struct tt_web_end *end, const char *name);
+struct tt_str tt_web_header(const struct tt_web_result *end, const char *name);
 
 struct tt_web_request {
     struct tt_str method;                /* "GET" */
@@ -65,10 +65,10 @@ struct tt_web_request {
     struct tt_str ca_pem;                /* the only trusted CAs; empty: the system's */
     struct tt_str cert_pem, key_pem;     /* client certificate; set both or neither */
     uint32_t timeout_ms;                 /* for the whole request; 0: none */
-    size_t answer_size_max;              /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
+    size_t response_size_max;              /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
     uint32_t redirects_max;              /* GET and HEAD only, same host; 0: none */
     bool allows_plain;                   /* also allows http:// */
-    void (*done)(void *ctx, const struct tt_web_end *end); /* called exactly once */
+    void (*done)(void *ctx, const struct tt_web_result *end); /* called exactly once */
     void *ctx;                                             /* retained until done */
 };
 
@@ -76,11 +76,11 @@ struct tt_web_limits {
     size_t calls_max; /* concurrent calls; more fail with TT_EBUSY */
     /* Total bytes reserved for the responses being read. A call whose maximum response size does
      * not fit is paused until others finish. 0: unlimited. */
-    size_t answers_size_max;
+    size_t responses_size_max;
 };
 struct tt_web_client;
 struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits);
-size_t tt_web_answers_size(const struct tt_web_client *client); /* bytes currently reserved */
+size_t tt_web_responses_size(const struct tt_web_client *client); /* bytes currently reserved */
 /* Closes the client, which is freed once the loop has closed its handles. No call may be active,
  * and it must not be called from `done`. Accepts NULL. */
 void tt_web_client_close(struct tt_web_client *client);

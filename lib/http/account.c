@@ -30,14 +30,14 @@ struct http_account *http_account_ref_identity(struct tt_http_server *server, st
 {
     char name[sizeof((struct http_account *)NULL)->key];
     (void)snprintf(name, sizeof name, "id:%.*s", TT_STR_ARG(uri)); /* identities that are equal after truncation share an account */
-    return account_ref(server, &server->known, name);
+    return account_ref(server, &server->auth_share, name);
 }
 
 struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote)
 {
     char name[32];
     (void)snprintf(name, sizeof name, "ip:%" PRIx64, tt_remote_network(remote)); /* fits */
-    return account_ref(server, &server->unknown, name);
+    return account_ref(server, &server->unauth_share, name);
 }
 
 void http_account_unref(struct tt_http_server *server, struct http_account *account)

@@ -15,7 +15,7 @@ enum {
     KEEPALIVE_MS = 10000,
     KEEPALIVE_TIMEOUT_MS = 5000,
     TICK_MS = 1000,
-    ANSWER_MAX = 64 << 20
+    RESPONSE_MAX = 64 << 20
 };
 
 static uint64_t now_of(const struct tt_http_client *client)
@@ -61,11 +61,11 @@ void http_client_end_call(struct tt_http_call *call, const struct tt_err *error)
     http_client_wake(call->client);
 }
 
-static void end_with(struct tt_http_call *call, int code, const char *why)
+static void end_with(struct tt_http_call *call, int code, const char *reason)
 {
     struct tt_err err;
     tt_err_init(&err);
-    (void)TT_FAIL(&err, code, "%s", why);
+    (void)TT_FAIL(&err, code, "%s", reason);
     if (call->conn) {
         http_client_conn_detach(call);
     } else {
@@ -75,16 +75,16 @@ static void end_with(struct tt_http_call *call, int code, const char *why)
     http_client_end_call(call, &err);
 }
 
-static struct http_client_conn *conn_with_room(struct tt_http_client *client)
+static struct http_client_conn *least_loaded_conn(struct tt_http_client *client)
 {
     struct http_client_conn *best = NULL;
-    uint32_t best_room = 0;
+    uint32_t most_free = 0;
     for (struct tt_list *n = client->conns.next; n != &client->conns; n = n->next) {
         struct http_client_conn *conn = TT_CONTAINER_OF(n, struct http_client_conn, link);
-        uint32_t room = http_client_conn_room(conn);
-        if (room > best_room) {
+        uint32_t free_streams = http_client_conn_free_streams(conn);
+        if (free_streams > most_free) {
             best = conn;
-            best_room = room;
+            most_free = free_streams;
         }
     }
     return best;
@@ -97,7 +97,7 @@ static uint32_t usable_count(const struct tt_http_client *client, bool only_conn
     for (const struct tt_list *n = client->conns.next; n != &client->conns; n = n->next) {
         const struct http_client_conn *conn = TT_CONTAINER_OF(n, struct http_client_conn, link);
         bool counts = only_connecting ? !conn->is_open : true;
-        count += counts && !conn->is_leaving ? 1 : 0;
+        count += counts && !conn->is_draining ? 1 : 0;
     }
     return count;
 }
@@ -105,7 +105,7 @@ static uint32_t usable_count(const struct tt_http_client *client, bool only_conn
 void http_client_pump(struct tt_http_client *client)
 {
     while (!tt_list_empty(&client->waiting)) {
-        struct http_client_conn *conn = conn_with_room(client);
+        struct http_client_conn *conn = least_loaded_conn(client);
         if (!conn) {
             return;
         }
@@ -190,16 +190,16 @@ static void on_timer(struct tt_timer *timer)
 }
 
 /* Fails all waiting calls because no connection can be opened. */
-static void fail_waiting(struct tt_http_client *client, const struct tt_err *why)
+static void fail_waiting(struct tt_http_client *client, const struct tt_err *cause)
 {
     char text[256] = "";
-    if (why) {
-        tt_err_format(why, text, sizeof text);
+    if (cause) {
+        tt_err_format(cause, text, sizeof text);
     }
-    int code = why && why->code == TT_ETLS ? TT_ETLS : TT_EUNAVAILABLE;
+    int code = cause && cause->code == TT_ETLS ? TT_ETLS : TT_EUNAVAILABLE;
     struct tt_err err;
     tt_err_init(&err);
-    (void)TT_FAIL(&err, code, "cannot reach %s%s%s", client->authority, why ? ": " : "", text);
+    (void)TT_FAIL(&err, code, "cannot reach %s%s%s", client->authority, cause ? ": " : "", text);
     struct tt_list *node;
     while ((node = tt_list_pop_front(&client->waiting))) {
         client->waiting_count--;
@@ -207,7 +207,7 @@ static void fail_waiting(struct tt_http_client *client, const struct tt_err *why
     }
 }
 
-void http_client_conn_gone(struct http_client_conn *conn, const struct tt_err *err)
+void http_client_conn_closed(struct http_client_conn *conn, const struct tt_err *err)
 {
     struct tt_http_client *client = conn->client;
     TT_ASSERT(client->conn_count > 0);
@@ -340,7 +340,7 @@ void tt_http_client_close(struct tt_http_client *client, void (*closed)(void *ct
             end_with(TT_CONTAINER_OF(conn->calls.next, struct tt_http_call, link), TT_ECANCELED,
                      "the client was closed");
         }
-        conn->is_leaving = true;
+        conn->is_draining = true;
         http_client_conn_dirty(conn);
     }
     http_client_wake(client);
@@ -356,7 +356,7 @@ int tt_http_call_start(struct tt_http_client *client, struct tt_http_call *call,
         return TT_FAIL(err, TT_EBADREQUEST, "more than %d request headers",
                        HTTP_CLIENT_HEADERS_MAX);
     }
-    struct http_client_conn *conn = conn_with_room(client);
+    struct http_client_conn *conn = least_loaded_conn(client);
     if (!conn && client->waiting_count >= client->config.calls_waiting_max) {
         return TT_FAIL(err, TT_EBUSY, "%u calls to %s are already waiting", client->waiting_count,
                        client->authority);
@@ -365,9 +365,9 @@ int tt_http_call_start(struct tt_http_client *client, struct tt_http_call *call,
     if (r < 0) {
         return TT_WRAP(err, r, "connect to %s", client->authority);
     }
-    size_t size_max = call->response_size_max ? call->response_size_max : ANSWER_MAX;
-    tt_buf_fini(&call->answer);
-    tt_buf_init(&call->answer, size_max);
+    size_t size_max = call->response_size_max ? call->response_size_max : RESPONSE_MAX;
+    tt_buf_fini(&call->response);
+    tt_buf_init(&call->response, size_max);
     call->status = 0;
     call->stream_error = 0;
     call->conn = NULL;
@@ -411,7 +411,7 @@ void tt_http_call_pause(struct tt_http_call *call, bool paused)
 void tt_http_call_fini(struct tt_http_call *call)
 {
     TT_ASSERT(!call->client);
-    tt_buf_fini(&call->answer);
+    tt_buf_fini(&call->response);
 }
 
 size_t tt_http_client_active(const struct tt_http_client *client)

@@ -58,7 +58,7 @@ struct tt_http_call {
     void *ctx;
     /* The response. */
     int status;            /* 0 until known */
-    struct tt_buf answer;  /* collected body; freed by tt_http_call_fini */
+    struct tt_buf response;  /* collected body; freed by tt_http_call_fini */
     uint64_t stream_error; /* HTTP/2 error code if the peer reset the stream */
     /* Private to the client. */
     struct tt_list link;           /* in a connection's calls, `waiting` or `ended` */

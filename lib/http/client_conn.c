@@ -23,12 +23,12 @@ void http_client_conn_dirty(struct http_client_conn *conn)
     }
 }
 
-void http_client_conn_doom(struct http_client_conn *conn, int code, const char *why)
+void http_client_conn_abort(struct http_client_conn *conn, int code, const char *reason)
 {
-    if (!conn->is_doomed) {
-        conn->is_doomed = true;
-        conn->is_leaving = true;
-        (void)TT_FAIL(&conn->error, code, "%s", why);
+    if (!conn->is_aborting) {
+        conn->is_aborting = true;
+        conn->is_draining = true;
+        (void)TT_FAIL(&conn->error, code, "%s", reason);
     }
     http_client_conn_dirty(conn);
 }
@@ -92,12 +92,12 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
         call->data(call, bytes);
         return 0;
     }
-    tt_buf_str(&call->answer, bytes);
-    if (!tt_buf_ok(&call->answer)) {
+    tt_buf_str(&call->response, bytes);
+    if (!tt_buf_ok(&call->response)) {
         struct tt_err err;
         tt_err_init(&err);
         (void)TT_FAIL(&err, TT_ETOOLARGE, "the response exceeds %zu bytes",
-                      call->answer.size_max);
+                      call->response.size_max);
         http_client_conn_detach(call);
         http_client_end_call(call, &err);
     }
@@ -108,7 +108,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 {
     struct http_client_conn *conn = user;
     if (frame->hd.type == NGHTTP2_GOAWAY) {
-        conn->is_leaving = true;
+        conn->is_draining = true;
         http_client_conn_dirty(conn);
     } else if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK)) {
         conn->ping_ms = 0;
@@ -163,7 +163,7 @@ static void end_closed_stream(struct tt_http_call *call, uint32_t error_code)
     }
 }
 
-static void leave_conn(struct tt_http_call *call)
+static void unlink_call(struct tt_http_call *call)
 {
     struct http_client_conn *conn = call->conn;
     (void)nghttp2_session_set_stream_user_data(conn->session, call->stream_id, NULL);
@@ -183,7 +183,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     (void)user;
     struct tt_http_call *call = call_of(session, stream_id);
     if (call) {
-        leave_conn(call);
+        unlink_call(call);
         end_closed_stream(call, error_code);
     }
     return 0;
@@ -206,7 +206,7 @@ static int on_frame_not_sent(nghttp2_session *session, const nghttp2_frame *fram
             tt_err_init(&err);
             (void)TT_FAIL(&err, TT_EUNAVAILABLE, "request not sent: %s",
                           nghttp2_strerror(error_code));
-            leave_conn(call);
+            unlink_call(call);
             http_client_end_call(call, &err);
             return 0;
         }
@@ -285,7 +285,7 @@ void http_client_conn_submit(struct http_client_conn *conn, struct tt_http_call 
         struct tt_err err;
         tt_err_init(&err);
         (void)TT_FAIL(&err, TT_EUNAVAILABLE, "cannot open a stream: %s", nghttp2_strerror(id));
-        conn->is_leaving = true;
+        conn->is_draining = true;
         http_client_end_call(call, &err);
         return;
     }
@@ -302,7 +302,7 @@ void http_client_conn_resume(struct tt_http_call *call)
     call->unread = 0;
     if (unread > 0 &&
         nghttp2_session_consume_stream(call->conn->session, call->stream_id, unread) != 0) {
-        http_client_conn_doom(call->conn, TT_EINTERNAL, "out of memory");
+        http_client_conn_abort(call->conn, TT_EINTERNAL, "out of memory");
     }
     http_client_conn_dirty(call->conn);
 }
@@ -312,7 +312,7 @@ void http_client_conn_detach(struct tt_http_call *call)
     struct http_client_conn *conn = call->conn;
     (void)nghttp2_submit_rst_stream(conn->session, NGHTTP2_FLAG_NONE, call->stream_id,
                                     NGHTTP2_CANCEL);
-    leave_conn(call);
+    unlink_call(call);
 }
 
 static void fill(struct http_client_conn *conn)
@@ -323,9 +323,9 @@ static void fill(struct http_client_conn *conn)
         if (size == 0) {
             return;
         }
-        struct tt_str piece = tt_str((const char *)bytes, size > 0 ? (size_t)size : 0);
-        if (size < 0 || conn->stream->ops->write(conn->stream, piece) < 0) {
-            http_client_conn_doom(conn, TT_ECLOSED, "cannot write to the connection");
+        struct tt_str chunk = tt_str((const char *)bytes, size > 0 ? (size_t)size : 0);
+        if (size < 0 || conn->stream->ops->write(conn->stream, chunk) < 0) {
+            http_client_conn_abort(conn, TT_ECLOSED, "cannot write to the connection");
             return;
         }
     }
@@ -337,13 +337,13 @@ void http_client_conn_flush(struct http_client_conn *conn)
     if (conn->is_closing) {
         return;
     }
-    if (conn->is_open && !conn->is_doomed) {
+    if (conn->is_open && !conn->is_aborting) {
         fill(conn);
         conn->stream->ops->flush(conn->stream);
         fill(conn); /* what did not fit before; `writable` continues */
         conn->stream->ops->flush(conn->stream);
     }
-    if (conn->is_doomed) {
+    if (conn->is_aborting) {
         conn->is_closing = true;
         tt_list_remove(&conn->dirty_link);
         conn->stream->ops->abort(conn->stream);
@@ -351,9 +351,9 @@ void http_client_conn_flush(struct http_client_conn *conn)
     }
     bool is_over = conn->is_open && !nghttp2_session_want_read(conn->session) &&
                    !nghttp2_session_want_write(conn->session);
-    bool has_left = conn->is_leaving && conn->call_count == 0;
-    if (is_over || has_left) {
-        conn->is_leaving = true;
+    bool is_drained = conn->is_draining && conn->call_count == 0;
+    if (is_over || is_drained) {
+        conn->is_draining = true;
         conn->is_closing = true;
         conn->stream->ops->close(conn->stream);
     }
@@ -365,8 +365,8 @@ static void stream_opened(void *ctx)
 {
     struct http_client_conn *conn = ctx;
     conn->is_open = true;
-    conn->heard_ms = tt_loop_now_ms(conn->client->config.loop);
-    conn->idle_since_ms = conn->heard_ms;
+    conn->last_read_ms = tt_loop_now_ms(conn->client->config.loop);
+    conn->idle_since_ms = conn->last_read_ms;
     http_client_conn_dirty(conn);
     http_client_pump(conn->client);
 }
@@ -374,13 +374,13 @@ static void stream_opened(void *ctx)
 static void stream_data(void *ctx, struct tt_str bytes)
 {
     struct http_client_conn *conn = ctx;
-    if (conn->is_doomed) {
+    if (conn->is_aborting) {
         return;
     }
-    conn->heard_ms = tt_loop_now_ms(conn->client->config.loop);
+    conn->last_read_ms = tt_loop_now_ms(conn->client->config.loop);
     ssize_t taken = nghttp2_session_mem_recv(conn->session, (const uint8_t *)bytes.ptr, bytes.len);
     if (taken < 0) {
-        http_client_conn_doom(conn, TT_EPROTO, nghttp2_strerror((int)taken));
+        http_client_conn_abort(conn, TT_EPROTO, nghttp2_strerror((int)taken));
     }
     http_client_conn_dirty(conn);
 }
@@ -390,24 +390,24 @@ static void stream_writable(void *ctx)
     http_client_conn_dirty(ctx);
 }
 
-static void end_call_of_gone(struct tt_http_call *call, const struct http_client_conn *conn,
+static void end_lost_call(struct tt_http_call *call, const struct http_client_conn *conn,
                              const struct tt_err *err)
 {
     struct tt_err end;
     tt_err_init(&end);
-    char why[256] = "";
+    char reason[256] = "";
     if (err) {
-        tt_err_format(err, why, sizeof why);
+        tt_err_format(err, reason, sizeof reason);
     }
     const char *peer = conn->client->authority;
     if (err &&
         err->code == TT_ETLS) { /* TLS 1.3 servers reject after the client's handshake */
-        (void)TT_FAIL(&end, TT_ETLS, "connection to %s lost: %s", peer, why);
+        (void)TT_FAIL(&end, TT_ETLS, "connection to %s lost: %s", peer, reason);
     } else if (call->is_sent) {
-        (void)TT_FAIL(&end, TT_ECLOSED, "connection to %s lost%s%s", peer, err ? ": " : "", why);
+        (void)TT_FAIL(&end, TT_ECLOSED, "connection to %s lost%s%s", peer, err ? ": " : "", reason);
     } else {
         (void)TT_FAIL(&end, TT_EUNAVAILABLE, "connection to %s lost before the request was sent%s%s",
-                      peer, err ? ": " : "", why);
+                      peer, err ? ": " : "", reason);
     }
     http_client_end_call(call, &end);
 }
@@ -415,16 +415,16 @@ static void end_call_of_gone(struct tt_http_call *call, const struct http_client
 static void stream_closed(void *ctx, const struct tt_err *err)
 {
     struct http_client_conn *conn = ctx;
-    const struct tt_err *why = conn->is_doomed ? &conn->error : err;
+    const struct tt_err *reason = conn->is_aborting ? &conn->error : err;
     while (!tt_list_empty(&conn->calls)) {
         struct tt_http_call *call = TT_CONTAINER_OF(conn->calls.next, struct tt_http_call, link);
-        leave_conn(call);
-        end_call_of_gone(call, conn, why);
+        unlink_call(call);
+        end_lost_call(call, conn, reason);
     }
     tt_list_remove(&conn->dirty_link);
     tt_list_remove(&conn->link);
     nghttp2_session_del(conn->session);
-    http_client_conn_gone(conn, why);
+    http_client_conn_closed(conn, reason);
     tt_free(conn);
 }
 
@@ -494,9 +494,9 @@ int http_client_conn_open(struct tt_http_client *client, struct tt_err *err)
     return 0;
 }
 
-uint32_t http_client_conn_room(const struct http_client_conn *conn)
+uint32_t http_client_conn_free_streams(const struct http_client_conn *conn)
 {
-    if (conn->is_leaving || !conn->is_open) {
+    if (conn->is_draining || !conn->is_open) {
         return 0;
     }
     uint32_t max = conn->client->config.streams_max;
@@ -509,17 +509,17 @@ uint32_t http_client_conn_room(const struct http_client_conn *conn)
 void http_client_conn_tick(struct http_client_conn *conn, uint64_t now_ms)
 {
     const struct tt_http_client_config *config = &conn->client->config;
-    if (!conn->is_open || conn->is_closing || conn->is_doomed) {
+    if (!conn->is_open || conn->is_closing || conn->is_aborting) {
         return;
     }
     bool is_idle = conn->call_count == 0 && config->idle_timeout_ms > 0 &&
                    now_ms - conn->idle_since_ms >= config->idle_timeout_ms;
     if (is_idle) {
-        conn->is_leaving = true;
+        conn->is_draining = true;
         http_client_conn_dirty(conn);
     } else if (conn->ping_ms != 0 && now_ms - conn->ping_ms >= config->keepalive_timeout_ms) {
-        http_client_conn_doom(conn, TT_ETIMEOUT, "the peer does not respond to pings");
-    } else if (conn->ping_ms == 0 && now_ms - conn->heard_ms >= config->keepalive_ms) {
+        http_client_conn_abort(conn, TT_ETIMEOUT, "the peer does not respond to pings");
+    } else if (conn->ping_ms == 0 && now_ms - conn->last_read_ms >= config->keepalive_ms) {
         conn->ping_ms = now_ms;
         (void)nghttp2_submit_ping(conn->session, NGHTTP2_FLAG_NONE, NULL);
         http_client_conn_dirty(conn);

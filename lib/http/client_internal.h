@@ -27,13 +27,13 @@ struct http_client_conn {
     nghttp2_session *session;      /* owned */
     struct tt_list calls;          /* by call.link; submitted and not ended */
     uint32_t call_count;
-    uint64_t heard_ms;             /* when the last byte arrived */
+    uint64_t last_read_ms;             /* when the last byte arrived */
     uint64_t ping_ms;              /* when the outstanding ping was sent; 0: none */
     uint64_t idle_since_ms;        /* when the last call ended; valid while idle */
     struct tt_err error;           /* reason for the abort */
     bool is_open;                  /* set after connect and TLS; never cleared */
-    bool is_leaving;               /* accepts no new calls: GOAWAY or idle */
-    bool is_doomed;                /* abort at the next flush */
+    bool is_draining;               /* accepts no new calls: GOAWAY or idle */
+    bool is_aborting;                /* abort at the next flush */
     bool is_closing;               /* close or abort was called on the stream */
 };
 
@@ -66,19 +66,19 @@ struct tt_http_client {
 void http_client_end_call(struct tt_http_call *call, const struct tt_err *error);
 void http_client_pump(struct tt_http_client *client); /* assigns waiting calls to free streams */
 void http_client_wake(struct tt_http_client *client); /* schedules the end-of-turn work */
-void http_client_conn_gone(struct http_client_conn *conn, const struct tt_err *err);
+void http_client_conn_closed(struct http_client_conn *conn, const struct tt_err *err);
 void http_client_timer(struct tt_http_client *client, uint64_t at_ms); /* fires no later than at_ms */
 
 /* client_conn.c */
 nghttp2_session_callbacks *http_client_callbacks(void);
 int http_client_conn_open(struct tt_http_client *client, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of free streams, or 0 if the connection accepts no calls. */
-uint32_t http_client_conn_room(const struct http_client_conn *conn);
+uint32_t http_client_conn_free_streams(const struct http_client_conn *conn);
 void http_client_conn_submit(struct http_client_conn *conn, struct tt_http_call *call);
 void http_client_conn_detach(struct tt_http_call *call); /* resets its stream */
 void http_client_conn_resume(struct tt_http_call *call); /* credits the withheld window */
 void http_client_conn_dirty(struct http_client_conn *conn);
-void http_client_conn_doom(struct http_client_conn *conn, int code, const char *why);
+void http_client_conn_abort(struct http_client_conn *conn, int code, const char *reason);
 void http_client_conn_flush(struct http_client_conn *conn);
 void http_client_conn_tick(struct http_client_conn *conn, uint64_t now_ms);
 

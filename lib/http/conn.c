@@ -22,10 +22,10 @@ void http_conn_dirty(struct http_conn *conn)
     }
 }
 
-void http_conn_doom(struct http_conn *conn)
+void http_conn_abort(struct http_conn *conn)
 {
-    if (!conn->is_doomed) {
-        conn->is_doomed = true;
+    if (!conn->is_aborting) {
+        conn->is_aborting = true;
         conn->server->stats.connections_cut++;
     }
     http_conn_dirty(conn);
@@ -34,13 +34,13 @@ void http_conn_doom(struct http_conn *conn)
 void http_conn_write(struct http_conn *conn, struct tt_str bytes)
 {
     if (tt_tls_stream_write(conn->stream, bytes) < 0) {
-        http_conn_doom(conn); /* unreachable: fill stops one frame short of the limit */
+        http_conn_abort(conn); /* unreachable: fill stops one frame short of the limit */
     }
 }
 
 bool http_conn_may_fill(const struct http_conn *conn)
 {
-    return !conn->is_doomed && tt_tls_stream_queued(conn->stream) < HTTP_FILL_MAX;
+    return !conn->is_aborting && tt_tls_stream_queued(conn->stream) < HTTP_FILL_MAX;
 }
 
 bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max)
@@ -55,16 +55,16 @@ bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max)
 }
 
 /* Marks the connection as authenticated and moves it to the account of `identity`. */
-static void know(struct http_conn *conn, struct tt_str identity)
+static void authenticate(struct http_conn *conn, struct tt_str identity)
 {
-    tt_stranger_remove(&conn->stranger);
+    tt_unauth_conn_remove(&conn->unauth);
     http_account_move(conn, identity);
 }
 
-void tt_http_know(struct tt_http_exchange *ex, struct tt_str identity)
+void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity)
 {
-    if (ex->conn->account->share == &ex->server->unknown) {
-        know(ex->conn, identity);
+    if (ex->conn->account->share == &ex->server->unauth_share) {
+        authenticate(ex->conn, identity);
     }
 }
 
@@ -78,9 +78,9 @@ bool http_conn_may_begin(const struct http_conn *conn)
 static bool is_over_limit(const struct http_conn *conn)
 {
     const struct tt_http_limits *limits = &conn->server->limits;
-    return conn->account->share == &conn->server->known &&
+    return conn->account->share == &conn->server->auth_share &&
            (conn->account->refs > limits->connections_per_client_max ||
-            conn->server->known.connections > limits->connections_max);
+            conn->server->auth_share.connections > limits->connections_max);
 }
 
 static void conn_opened(void *ctx, struct tt_tls_stream *stream)
@@ -89,9 +89,9 @@ static void conn_opened(void *ctx, struct tt_tls_stream *stream)
     struct tt_http_server *server = conn->server;
     const struct tt_peer_identity *peer = tt_tls_stream_peer(stream);
     if (peer) {
-        know(conn, tt_str_c(peer->uri));
+        authenticate(conn, tt_str_c(peer->uri));
     } else {
-        tt_stranger_progress(&conn->stranger);
+        tt_unauth_conn_progress(&conn->unauth);
     }
     bool is_h2 = tt_str_eq_c(tt_tls_stream_alpn(stream), "h2");
     const struct http_protocol *protocol = is_h2 ? &http2_protocol : &http1_protocol;
@@ -99,14 +99,14 @@ static void conn_opened(void *ctx, struct tt_tls_stream *stream)
     tt_err_init(&err);
     if (protocol->open(conn, &err) < 0) {
         TT_LOG(TT_LOG_ERROR, "http", "cannot open a connection", TT_F_ERR(&err));
-        http_conn_doom(conn);
+        http_conn_abort(conn);
         return;
     }
     conn->protocol = protocol;
     conn->idle_since_ms = http_now(server);
     if (is_over_limit(conn)) {
         server->stats.connections_cut++;
-        protocol->refuse(conn);
+        protocol->reject(conn);
         conn->is_draining = true;
     } else if (server->is_stopping) {
         conn->is_draining = true;
@@ -119,11 +119,11 @@ static void conn_data(void *ctx, struct tt_tls_stream *stream, struct tt_str byt
 {
     (void)stream;
     struct http_conn *conn = ctx;
-    if (conn->is_doomed || !conn->protocol) {
+    if (conn->is_aborting || !conn->protocol) {
         return;
     }
     if (conn->protocol->receive(conn, bytes) < 0) {
-        http_conn_doom(conn);
+        http_conn_abort(conn);
     }
     http_conn_dirty(conn);
 }
@@ -143,7 +143,7 @@ static void conn_free(struct http_conn *conn)
     if (conn->protocol) {
         conn->protocol->close(conn);
     }
-    tt_stranger_remove(&conn->stranger);
+    tt_unauth_conn_remove(&conn->unauth);
     tt_list_remove(&conn->dirty_link);
     tt_list_remove(&conn->link);
     http_account_unref(server, conn->account);
@@ -157,7 +157,7 @@ static void conn_closed(void *ctx, struct tt_tls_stream *stream, const struct tt
 {
     (void)stream;
     struct http_conn *conn = ctx;
-    if (err && !conn->protocol && !conn->is_doomed) {
+    if (err && !conn->protocol && !conn->is_aborting) {
         TT_LOG(TT_LOG_DEBUG, "http", "handshake failed", TT_F_ERR(err));
     }
     conn_free(conn);
@@ -174,9 +174,9 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
     struct http_conn *conn = TT_NEW(struct http_conn);
     conn->server = server;
     conn->account = http_account_ref_network(server, remote);
-    struct tt_stranger *leaver = tt_strangers_add(server->strangers, &conn->stranger, remote);
-    if (leaver) {
-        http_conn_doom(TT_CONTAINER_OF(leaver, struct http_conn, stranger));
+    struct tt_unauth_conn *evicted = tt_unauth_set_add(server->unauth_conns, &conn->unauth, remote);
+    if (evicted) {
+        http_conn_abort(TT_CONTAINER_OF(evicted, struct http_conn, unauth));
     }
     tt_list_init(&conn->dirty_link);
     tt_list_init(&conn->exchanges);
@@ -186,7 +186,7 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
         .loop = server->loop,
         .tls = server->tls,
         .write_queue_max = HTTP_QUEUE_MAX,
-        .stranger = &conn->stranger,
+        .unauth = &conn->unauth,
         .handshake_timeout_ms = server->limits.header_timeout_ms,
         .events = {conn_opened, conn_data, conn_writable, conn_closed},
         .ctx = conn,
@@ -218,7 +218,7 @@ static void drain_callbacks(struct http_conn *conn)
 void http_conn_flush(struct http_conn *conn)
 {
     tt_list_remove(&conn->dirty_link);
-    if (conn->is_doomed) { /* also while closing, which is not immediate */
+    if (conn->is_aborting) { /* also while closing, which is not immediate */
         conn->is_closing = true;
         tt_tls_stream_abort(conn->stream);
         return;
@@ -230,13 +230,13 @@ void http_conn_flush(struct http_conn *conn)
         return;
     }
     bool more = true;
-    for (int round = 0; more && round < FILL_ROUNDS_MAX && !conn->is_doomed; round++) {
+    for (int round = 0; more && round < FILL_ROUNDS_MAX && !conn->is_aborting; round++) {
         more = conn->protocol->fill(conn);
         tt_tls_stream_flush(conn->stream);
         more = more && http_conn_may_fill(conn);
     }
     drain_callbacks(conn);
-    if (conn->is_doomed || more) {
+    if (conn->is_aborting || more) {
         http_conn_dirty(conn);
     } else if (conn->protocol->is_finished(conn)) {
         conn->is_closing = true;
@@ -264,12 +264,12 @@ static bool sweep_exchanges(struct http_conn *conn, uint64_t now_ms)
         struct tt_http_exchange *ex = TT_CONTAINER_OF(node, struct tt_http_exchange, link);
         node = node->next;
         if (is_stalled(ex, now_ms)) {
-            http_conn_doom(conn);
+            http_conn_abort(conn);
             return false;
         }
-        bool is_rest_unwanted =
+        bool is_body_unneeded =
             ex->state == HTTP_EX_ENDED && !ex->request_complete && ex->out_bytes == 0;
-        if (is_rest_unwanted && now_ms - ex->progress_ms >= HTTP_SWEEP_MS) {
+        if (is_body_unneeded && now_ms - ex->progress_ms >= HTTP_SWEEP_MS) {
             conn->protocol->cut_request(ex);
             http_conn_dirty(conn);
         }
@@ -283,11 +283,11 @@ void http_conn_sweep(struct http_conn *conn, uint64_t now_ms)
         return;
     }
     bool has_lingered = conn->linger_until_ms != 0 && now_ms >= conn->linger_until_ms;
-    uint64_t quiet_ms = conn->exchange_count == 0 ? now_ms - conn->idle_since_ms : 0;
-    if (has_lingered || (conn->is_draining && quiet_ms > HTTP_LINGER_MS)) {
+    uint64_t idle_ms = conn->exchange_count == 0 ? now_ms - conn->idle_since_ms : 0;
+    if (has_lingered || (conn->is_draining && idle_ms > HTTP_LINGER_MS)) {
         conn->is_closing = true;
         tt_tls_stream_close(conn->stream);
-    } else if (!conn->is_draining && quiet_ms > conn->account->share->idle_timeout_ms) {
+    } else if (!conn->is_draining && idle_ms > conn->account->share->idle_timeout_ms) {
         conn->is_draining = true;
         conn->protocol->drain(conn);
         http_conn_dirty(conn);

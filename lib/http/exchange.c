@@ -115,7 +115,7 @@ void http_exchange_close(struct tt_http_exchange *ex)
     conn->account->share->exchanges--;
     if (conn->exchange_count == 0) {
         conn->idle_since_ms = http_now(server);
-        tt_stranger_progress(&conn->stranger);
+        tt_unauth_conn_progress(&conn->unauth);
     }
     exchange_reset(ex);
     ex->link.next = server->pool.next; /* LIFO, for cache locality */
@@ -334,8 +334,8 @@ void tt_http_respond_status(struct tt_http_exchange *ex, int status, const char 
     struct tt_http_header headers[] = {{TT_STR("content-type"), TT_STR("application/json")},
                                        {TT_STR("retry-after"), TT_STR("1")}};
     struct tt_http_part part = {tt_buf_view(&text), NULL, NULL};
-    bool is_later = status == 429 || status == 503;
-    tt_http_respond(ex, status, headers, is_later ? 2 : 1, &part, 1);
+    bool is_retryable = status == 429 || status == 503;
+    tt_http_respond(ex, status, headers, is_retryable ? 2 : 1, &part, 1);
     tt_buf_fini(&text);
 }
 

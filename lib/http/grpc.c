@@ -92,24 +92,24 @@ static void take_header(struct tt_http_call *http, struct tt_str name, struct tt
 
 /* Returns the suffix of `text` that fits in an error frame after `used` bytes. The start is dropped
  * because a chain of wrapped errors ends with its cause. */
-static const char *end_of(const char *text, size_t used)
+static const char *fitting_suffix(const char *text, size_t used)
 {
     size_t length = strlen(text);
     if (used + length < TT_ERR_MSG_SIZE) {
         return text;
     }
     used += sizeof DOTS - 1;
-    size_t room = used + TEXT_MIN < TT_ERR_MSG_SIZE ? TT_ERR_MSG_SIZE - 1 - used : TEXT_MIN;
-    const char *end = text + (length > room ? length - room : 0);
+    size_t available = used + TEXT_MIN < TT_ERR_MSG_SIZE ? TT_ERR_MSG_SIZE - 1 - used : TEXT_MIN;
+    const char *end = text + (length > available ? length - available : 0);
     while (((unsigned char)*end & 0xc0) == 0x80) {
         end++; /* do not split a character */
     }
     return end;
 }
 
-static void break_call(struct tt_grpc_call *call, int code)
+static void fail_decoding(struct tt_grpc_call *call, int code)
 {
-    call->broken = code;
+    call->decode_error = code;
     tt_http_call_cancel(&call->http);
 }
 
@@ -150,7 +150,7 @@ static size_t deliver(struct tt_grpc_call *call, struct tt_str bytes)
         }
     }
     if (found < 0) {
-        break_call(call, found);
+        fail_decoding(call, found);
         return bytes.len;
     }
     return used;
@@ -167,7 +167,7 @@ static void take_data(struct tt_http_call *http, struct tt_str bytes)
     }
     tt_buf_str(&call->in, bytes);
     if (!tt_buf_ok(&call->in)) {
-        break_call(call, TT_ETOOLARGE);
+        fail_decoding(call, TT_ETOOLARGE);
     } else if (call->message) {
         tt_buf_consume(&call->in, deliver(call, tt_buf_view(&call->in)));
     }
@@ -195,8 +195,8 @@ static int status_of_http(int status)
 /* Returns the call's final result, and fills `err` on failure. */
 static int outcome(struct tt_grpc_call *call, const struct tt_err *http_err, struct tt_err *err)
 {
-    if (call->broken != 0) {
-        return TT_FAIL(err, call->broken, "%s: malformed or oversized gRPC message", call->path);
+    if (call->decode_error != 0) {
+        return TT_FAIL(err, call->decode_error, "%s: malformed or oversized gRPC message", call->path);
     }
     if (http_err && call->status < 0) {
         char text[256];
@@ -214,7 +214,7 @@ static int outcome(struct tt_grpc_call *call, const struct tt_err *http_err, str
     if (call->status != TT_GRPC_OK) {
         int code = status_is_known(call->status) ? statuses[call->status].code : TT_EINTERNAL;
         const char *status = tt_grpc_status_name(call->status);
-        const char *text = end_of(call->text, strlen(call->path) + strlen(status) + 4);
+        const char *text = fitting_suffix(call->text, strlen(call->path) + strlen(status) + 4);
         return TT_FAIL(err, code, "%s: %s: %s%s", call->path, status,
                        text == call->text ? "" : DOTS, text);
     }
@@ -280,7 +280,7 @@ int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, stru
     call->status = -1;
     call->text[0] = '\0';
     call->reply = TT_STR_NONE;
-    call->broken = 0;
+    call->decode_error = 0;
     call->http = (struct tt_http_call){.method = "POST",
                                        .path = tt_str_c(call->path),
                                        .body = tt_buf_view(&call->request),

@@ -15,7 +15,7 @@
 
 #include "base/intmath.h"
 
-enum { PENDING_MAX = 64 * 1024, LINE_MAX_SIZE = HTTP_HEADER_BYTES_MAX, PIECE_MAX = 16 * 1024 };
+enum { PENDING_MAX = 64 * 1024, LINE_MAX_SIZE = HTTP_HEADER_BYTES_MAX, CHUNK_MAX = 16 * 1024 };
 
 struct http1 {
     llhttp_t parser;             /* parser.data points to this struct */
@@ -192,7 +192,7 @@ static bool is_upgraded(const struct http1 *h1)
     return h1->ex && h1->ex->on_data;
 }
 
-static void give(struct http1 *h1, struct tt_str bytes)
+static void deliver_upgraded(struct http1 *h1, struct tt_str bytes)
 {
     struct tt_http_exchange *ex = h1->ex;
     if (ex->state == HTTP_EX_STREAMING) {
@@ -201,7 +201,7 @@ static void give(struct http1 *h1, struct tt_str bytes)
 }
 
 /* Delivers the bytes that arrived right after the upgrade request, then resumes reading. */
-static void go_on_upgraded(struct http1 *h1)
+static void resume_upgraded(struct http1 *h1)
 {
     if (h1->ex->is_paused) {
         return;
@@ -209,7 +209,7 @@ static void go_on_upgraded(struct http1 *h1)
     if (h1->pending.len > 0) {
         struct tt_buf early = h1->pending;
         tt_buf_init(&h1->pending, PENDING_MAX);
-        give(h1, tt_buf_view(&early));
+        deliver_upgraded(h1, tt_buf_view(&early));
         tt_buf_fini(&early);
     }
     tt_tls_stream_pause(h1->conn->stream, h1->ex->is_paused);
@@ -222,7 +222,7 @@ static int h1_receive(struct http_conn *conn, struct tt_str bytes)
         return 0;
     }
     if (is_upgraded(h1) && h1->pending.len == 0) {
-        give(h1, bytes);
+        deliver_upgraded(h1, bytes);
         return 0;
     }
     if (!h1->is_paused) {
@@ -268,31 +268,31 @@ static void next_request(struct http1 *h1)
     }
 }
 
-static void write_piece(struct http1 *h1, struct tt_str piece)
+static void write_chunk(struct http1 *h1, struct tt_str chunk)
 {
     struct http_conn *conn = h1->conn;
     if (h1->is_chunked) {
         char head[24];
-        int len = snprintf(head, sizeof head, "%zx\r\n", piece.len);
+        int len = snprintf(head, sizeof head, "%zx\r\n", chunk.len);
         http_conn_write(conn, tt_str(head, (size_t)len));
     }
-    http_conn_write(conn, piece);
+    http_conn_write(conn, chunk);
     if (h1->is_chunked) {
         http_conn_write(conn, TT_STR("\r\n"));
     }
-    http_exchange_consume(h1->ex, piece.len);
+    http_exchange_consume(h1->ex, chunk.len);
 }
 
 static bool h1_fill(struct http_conn *conn)
 {
     struct http1 *h1 = h1_of(conn);
     if (is_upgraded(h1)) {
-        go_on_upgraded(h1);
+        resume_upgraded(h1);
     }
     while (h1->ex && http_conn_may_fill(conn)) {
         struct tt_http_exchange *ex = h1->ex;
         if (ex->out_bytes > 0) {
-            write_piece(h1, tt_str_head(http_exchange_front(ex), PIECE_MAX));
+            write_chunk(h1, tt_str_head(http_exchange_front(ex), CHUNK_MAX));
         } else if (ex->state != HTTP_EX_ENDED) {
             return false;
         } else if (h1->is_chunked && !h1->wrote_end) {
@@ -394,7 +394,7 @@ static void h1_respond(struct tt_http_exchange *ex, int status,
     }
     if (!headers_are_clean(headers, header_count) ||
         !write_head(h1, ex, status, headers, header_count)) {
-        http_conn_doom(ex->conn);
+        http_conn_abort(ex->conn);
     }
 }
 
@@ -405,7 +405,7 @@ static void h1_resume(struct tt_http_exchange *ex)
 
 static void h1_abort(struct tt_http_exchange *ex)
 {
-    http_conn_doom(ex->conn); /* only closing signals an incomplete body */
+    http_conn_abort(ex->conn); /* only closing signals an incomplete body */
 }
 
 static void h1_cut_request(struct tt_http_exchange *ex)
@@ -421,12 +421,12 @@ static void h1_drain(struct http_conn *conn)
     }
 }
 
-static void h1_refuse(struct http_conn *conn)
+static void h1_reject(struct http_conn *conn)
 {
     struct http1 *h1 = h1_of(conn);
-    static const char answer[] = "HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\n"
+    static const char response[] = "HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\n"
                                  "content-length: 0\r\nconnection: close\r\n\r\n";
-    http_conn_write(conn, TT_STR(answer));
+    http_conn_write(conn, TT_STR(response));
     h1->is_lingering = true;
     conn->linger_until_ms = http_now(conn->server) + HTTP_LINGER_MS;
 }
@@ -472,6 +472,6 @@ const struct http_protocol http1_protocol = {
     .abort = h1_abort,
     .cut_request = h1_cut_request,
     .drain = h1_drain,
-    .refuse = h1_refuse,
+    .reject = h1_reject,
     .is_finished = h1_is_finished,
 };

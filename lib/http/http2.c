@@ -26,8 +26,8 @@ enum {
 struct http2 {
     nghttp2_session *session;    /* owned; its user data is the connection */
     uint32_t continuation_count; /* in the current header block */
-    bool is_refused;             /* a limit was exceeded */
-    bool is_deaf;                /* the session cannot read on; it reports that and ends */
+    bool is_rejected;             /* a limit was exceeded */
+    bool has_read_failed;                /* the session cannot read on; it reports that and ends */
 };
 
 static struct http2 *h2_of(const struct http_conn *conn)
@@ -40,11 +40,11 @@ static struct tt_http_exchange *exchange_of(nghttp2_session *session, int32_t st
     return nghttp2_session_get_stream_user_data(session, stream_id);
 }
 
-static void calm_down(struct http_conn *conn)
+static void terminate_session(struct http_conn *conn)
 {
     struct http2 *h2 = h2_of(conn);
-    if (!h2->is_refused) {
-        h2->is_refused = true;
+    if (!h2->is_rejected) {
+        h2->is_rejected = true;
         conn->is_draining = true;
         conn->server->stats.connections_cut++;
         (void)nghttp2_session_terminate_session(h2->session, NGHTTP2_ENHANCE_YOUR_CALM);
@@ -92,7 +92,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         http_request_header(ex, n, v);
     }
     if (ex->header_bytes > 4u * HTTP_HEADER_BYTES_MAX) {
-        calm_down(conn);
+        terminate_session(conn);
     }
     return 0;
 }
@@ -116,7 +116,7 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, 
     struct http2 *h2 = h2_of(conn);
     if (hd->type == NGHTTP2_CONTINUATION) {
         if (++h2->continuation_count > CONTINUATION_FRAMES_MAX) {
-            calm_down(conn);
+            terminate_session(conn);
             return NGHTTP2_ERR_CALLBACK_FAILURE; /* the header block may never end */
         }
         return 0;
@@ -124,7 +124,7 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, 
     h2->continuation_count = 0;
     bool is_costly = hd->type == NGHTTP2_HEADERS || (hd->type == NGHTTP2_DATA && hd->length > 0);
     if (!is_costly && !http_conn_spend(conn, &conn->budget_frames, HTTP_CONTROL_FRAMES_MAX)) {
-        calm_down(conn);
+        terminate_session(conn);
     }
     return 0;
 }
@@ -135,7 +135,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     if (frame->hd.type == NGHTTP2_RST_STREAM) {
         if (!http_conn_spend(conn, &conn->budget_resets,
                              conn->server->limits.resets_per_second_max)) {
-            calm_down(conn);
+            terminate_session(conn);
         }
         return 0;
     }
@@ -143,7 +143,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
         return 0;
     }
     struct tt_http_exchange *ex = exchange_of(session, frame->hd.stream_id);
-    if (!ex || h2_of(conn)->is_refused) {
+    if (!ex || h2_of(conn)->is_rejected) {
         return 0;
     }
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
@@ -218,7 +218,7 @@ static bool h2_fill(struct http_conn *conn)
         const uint8_t *bytes;
         ssize_t size = nghttp2_session_mem_send(h2->session, &bytes);
         if (size < 0) {
-            http_conn_doom(conn);
+            http_conn_abort(conn);
             return false;
         }
         if (size == 0) {
@@ -232,13 +232,13 @@ static bool h2_fill(struct http_conn *conn)
 static int h2_receive(struct http_conn *conn, struct tt_str bytes)
 {
     struct http2 *h2 = h2_of(conn);
-    if (h2->is_deaf) {
+    if (h2->has_read_failed) {
         return 0;
     }
     ssize_t taken = nghttp2_session_mem_recv(h2->session, (const uint8_t *)bytes.ptr, bytes.len);
     if (taken < 0) {
-        h2->is_deaf = true;
-        calm_down(conn);
+        h2->has_read_failed = true;
+        terminate_session(conn);
     }
     return 0;
 }
@@ -321,10 +321,10 @@ static void h2_drain(struct http_conn *conn)
                                 NULL, 0);
 }
 
-static void h2_refuse(struct http_conn *conn)
+static void h2_reject(struct http_conn *conn)
 {
     struct http2 *h2 = h2_of(conn);
-    h2->is_refused = true;
+    h2->is_rejected = true;
     (void)nghttp2_session_terminate_session(h2->session, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
@@ -336,7 +336,7 @@ static bool h2_is_finished(const struct http_conn *conn)
            (conn->is_draining && conn->exchange_count == 0 && !nghttp2_session_want_write(session));
 }
 
-static void make_callbacks(struct tt_http_server *server)
+static void create_callbacks(struct tt_http_server *server)
 {
     nghttp2_session_callbacks *cb;
     int r = nghttp2_session_callbacks_new(&cb);
@@ -357,25 +357,25 @@ static void make_callbacks(struct tt_http_server *server)
     server->h2_options = option;
 }
 
-static void *take(size_t size, void *ctx)
+static void *h2_malloc(size_t size, void *ctx)
 {
     (void)ctx;
     return tt_xmalloc(size);
 }
 
-static void *take_zeroed(size_t count, size_t size, void *ctx)
+static void *h2_calloc(size_t count, size_t size, void *ctx)
 {
     (void)ctx;
     return tt_xcalloc(count, size);
 }
 
-static void *resize(void *p, size_t size, void *ctx)
+static void *h2_realloc(void *p, size_t size, void *ctx)
 {
     (void)ctx;
     return tt_xrealloc(p, size);
 }
 
-static void give(void *p, void *ctx)
+static void h2_free(void *p, void *ctx)
 {
     (void)ctx;
     tt_free(p);
@@ -383,10 +383,10 @@ static void give(void *p, void *ctx)
 
 static int h2_open(struct http_conn *conn, struct tt_err *err)
 {
-    nghttp2_mem memory = {NULL, take, give, take_zeroed, resize};
+    nghttp2_mem memory = {NULL, h2_malloc, h2_free, h2_calloc, h2_realloc};
     struct tt_http_server *server = conn->server;
     if (!server->h2_callbacks) {
-        make_callbacks(server);
+        create_callbacks(server);
     }
     struct http2 *h2 = TT_NEW(struct http2);
     int r = nghttp2_session_server_new3(&h2->session, server->h2_callbacks, conn,
@@ -434,6 +434,6 @@ const struct http_protocol http2_protocol = {
     .abort = h2_abort,
     .cut_request = h2_cut_request,
     .drain = h2_drain,
-    .refuse = h2_refuse,
+    .reject = h2_reject,
     .is_finished = h2_is_finished,
 };

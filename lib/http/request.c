@@ -9,7 +9,7 @@
 
 enum { BODY_START = 4 * 1024, BODY_GROW_ALIGN = 1024 };
 
-static struct tt_str keep(struct tt_http_exchange *ex, struct tt_str text)
+static struct tt_str copy_text(struct tt_http_exchange *ex, struct tt_str text)
 {
     char *copy = tt_arena_strndup(ex->arena, text.ptr, text.len);
     if (!copy) {
@@ -37,7 +37,7 @@ void http_request_target(struct tt_http_exchange *ex, struct tt_str target)
     if (!count_header(ex, 0, target.len)) {
         return;
     }
-    struct tt_str kept = keep(ex, target);
+    struct tt_str kept = copy_text(ex, target);
     ptrdiff_t split = tt_str_find(kept, '?');
     if (split < 0) {
         ex->request.path = kept;
@@ -102,7 +102,7 @@ static struct tt_str *header_slot(struct tt_http_request *request, struct tt_str
 }
 
 /* Appends a header to a list that keeps every occurrence. */
-static void keep_each(struct tt_http_exchange *ex, struct http_headers *list, struct tt_str name,
+static void append_header(struct tt_http_exchange *ex, struct http_headers *list, struct tt_str name,
                       struct tt_str value)
 {
     struct tt_http_repeated *kept = tt_arena_alloc(ex->arena, sizeof *kept);
@@ -110,7 +110,7 @@ static void keep_each(struct tt_http_exchange *ex, struct http_headers *list, st
         ex->reject_status = 431;
         return;
     }
-    *kept = (struct tt_http_repeated){{keep(ex, name), keep(ex, value)}, NULL};
+    *kept = (struct tt_http_repeated){{copy_text(ex, name), copy_text(ex, value)}, NULL};
     if (list->last) {
         list->last->next = kept;
     } else {
@@ -141,16 +141,16 @@ void http_request_header(struct tt_http_exchange *ex, struct tt_str name, struct
     }
     struct tt_str *slot = header_slot(&ex->request, name);
     if (ex->server->keeps_headers) {
-        keep_each(ex, &ex->headers, name, value);
+        append_header(ex, &ex->headers, name, value);
     }
     if (slot) {
         if (!slot->ptr) { /* the first occurrence wins; :authority precedes host */
-            *slot = keep(ex, value);
+            *slot = copy_text(ex, value);
         }
     } else if (tt_str_starts(name, TT_STR("impersonate-"))) {
-        keep_each(ex, &ex->impersonation, name, value);
+        append_header(ex, &ex->impersonation, name, value);
     } else if (tt_http_is_handshake(name)) {
-        keep_each(ex, &ex->handshake, name, value);
+        append_header(ex, &ex->handshake, name, value);
     } else if (tt_str_eq(name, TT_STR("content-length"))) {
         header_content_length(ex, value);
     } else if (tt_str_eq(name, TT_STR("expect"))) {
@@ -167,9 +167,9 @@ void http_request_reject(struct tt_http_exchange *ex, int status, const char *me
 
 static void reject_body(struct tt_http_exchange *ex)
 {
-    bool is_stranger = ex->conn->account->share == &ex->server->unknown;
+    bool is_unauth = ex->conn->account->share == &ex->server->unauth_share;
     http_request_reject(ex, 413,
-                        is_stranger ? "the request body is too large for a client without a certificate or a valid token"
+                        is_unauth ? "the request body is too large for a client without a certificate or a valid token"
                                     : "the request's body is too large");
 }
 
@@ -177,7 +177,7 @@ static size_t body_size_max(const struct tt_http_exchange *ex)
 {
     const struct tt_http_limits *limits = &ex->server->limits;
     const struct http_share *share = ex->conn->account->share;
-    bool is_large = limits->large_path && share == &ex->server->known &&
+    bool is_large = limits->large_path && share == &ex->server->auth_share &&
                     tt_str_starts(ex->request.path, tt_str_c(limits->large_path));
     return is_large         ? limits->large_body_size_max
            : ex->is_allowed ? limits->body_size_max
@@ -192,12 +192,12 @@ void tt_http_allow(struct tt_http_exchange *ex)
 
 /* Lets the handler authenticate a request whose body may exceed the unauthenticated limit, which
  * includes a body of unknown length (UINT64_MAX). */
-static void announce(struct tt_http_exchange *ex)
+static void preauthenticate(struct tt_http_exchange *ex)
 {
     const struct tt_http_server *server = ex->server;
-    if (server->announced && ex->conn->account->share == &server->unknown &&
+    if (server->preauth && ex->conn->account->share == &server->unauth_share &&
         ex->request.authorization.len > 0 && ex->content_length > body_size_max(ex)) {
-        server->announced(server->handler.ctx, ex);
+        server->preauth(server->handler.ctx, ex);
     }
 }
 
@@ -207,7 +207,7 @@ void http_request_headers_done(struct tt_http_exchange *ex)
         return;
     }
     if (ex->reject_status == 0 && ex->request.path.len > 0) {
-        announce(ex);
+        preauthenticate(ex);
     }
     if (ex->reject_status == 431) {
         http_request_reject(ex, 431, "the request's headers are too large");

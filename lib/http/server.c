@@ -22,7 +22,7 @@ static void apply_defaults(struct tt_http_limits *limits)
         }                                                                                          \
     } while (0)
     DEFAULT(connections_max, 4096);
-    DEFAULT(strangers_max, 512);
+    DEFAULT(unauth_max, 512);
     DEFAULT(connections_per_client_max,
             limits->connections_max < 512 ? limits->connections_max : 512);
     DEFAULT(streams_per_connection_max, 256);
@@ -41,11 +41,11 @@ static void apply_defaults(struct tt_http_limits *limits)
 
 /* Sets up the two shares. The unauthenticated limits are small, because such clients only check
  * health, join, or are about to present a token. */
-static void make_shares(struct tt_http_server *server)
+static void init_shares(struct tt_http_server *server)
 {
     const struct tt_http_limits *limits = &server->limits;
-    enum { STRANGER_BODY_MAX = 16 << 10, STRANGER_HEADERS_MAX = 8 << 10, STRANGER_IDLE_MS = 10000 };
-    server->known = (struct http_share){
+    enum { UNAUTH_BODY_MAX = 16 << 10, UNAUTH_HEADERS_MAX = 8 << 10, UNAUTH_IDLE_MS = 10000 };
+    server->auth_share = (struct http_share){
         .body_bytes_max = limits->body_bytes_max,
         .out_bytes_max = limits->response_bytes_max,
         .exchanges_max = UINT32_MAX, /* limited per client instead */
@@ -53,16 +53,16 @@ static void make_shares(struct tt_http_server *server)
         .header_bytes_max = HTTP_HEADER_BYTES_MAX,
         .idle_timeout_ms = limits->idle_timeout_ms,
     };
-    server->unknown = (struct http_share){
-        .body_bytes_max = tt_size_max((size_t)limits->strangers_max * STRANGER_BODY_MAX / 4,
+    server->unauth_share = (struct http_share){
+        .body_bytes_max = tt_size_max((size_t)limits->unauth_max * UNAUTH_BODY_MAX / 4,
                                       2 * limits->body_size_max),
-        .out_bytes_max = (size_t)limits->strangers_max * STRANGER_BODY_MAX,
-        .exchanges_max = 2 * limits->strangers_max,
-        .body_size_max = tt_size_min(limits->body_size_max, STRANGER_BODY_MAX),
-        .header_bytes_max = STRANGER_HEADERS_MAX,
-        .idle_timeout_ms = tt_u64_min(limits->idle_timeout_ms, STRANGER_IDLE_MS),
+        .out_bytes_max = (size_t)limits->unauth_max * UNAUTH_BODY_MAX,
+        .exchanges_max = 2 * limits->unauth_max,
+        .body_size_max = tt_size_min(limits->body_size_max, UNAUTH_BODY_MAX),
+        .header_bytes_max = UNAUTH_HEADERS_MAX,
+        .idle_timeout_ms = tt_u64_min(limits->idle_timeout_ms, UNAUTH_IDLE_MS),
     };
-    server->strangers = tt_strangers_new(limits->strangers_max);
+    server->unauth_conns = tt_unauth_set_new(limits->unauth_max);
 }
 
 static void flush_dirty(struct tt_http_server *server)
@@ -107,15 +107,15 @@ static void on_sweep(struct tt_timer *timer)
         struct http_conn *conn = TT_CONTAINER_OF(node, struct http_conn, link);
         node = node->next;
         if (cut_all) {
-            http_conn_doom(conn);
+            http_conn_abort(conn);
         } else {
             http_conn_sweep(conn, now);
         }
     }
-    bool is_alone = server->conn_count == 0;
-    http_exchange_pool_trim(server, is_alone ? 0 : server->pool_count - server->pool_low / 4);
+    bool is_idle = server->conn_count == 0;
+    http_exchange_pool_trim(server, is_idle ? 0 : server->pool_count - server->pool_low / 4);
     server->pool_low = server->pool_count;
-    if (is_alone && !server->is_stopping) {
+    if (is_idle && !server->is_stopping) {
         tt_timer_stop(&server->sweep); /* until the next connection */
         server->is_sweeping = false;
     }
@@ -153,12 +153,12 @@ int tt_http_server_new(const struct tt_http_server_config *config,
     server->limits = config->limits;
     server->handler = config->handler;
     server->keeps_headers = config->keeps_headers;
-    server->announced = config->announced;
+    server->preauth = config->preauth;
     apply_defaults(&server->limits);
     tt_list_init(&server->conns);
     tt_list_init(&server->dirty);
     tt_list_init(&server->pool);
-    make_shares(server);
+    init_shares(server);
     server->accounts = tt_map_new(ACCOUNTS_MAX, NULL);
     tt_buf_init(&server->scratch, HTTP_HEADER_BYTES_MAX);
     const struct tt_tls_listener_config listener = {.loop = config->loop,
@@ -248,7 +248,7 @@ void tt_http_server_free(struct tt_http_server *server)
     TT_ASSERT(server->handles == 0 && server->conn_count == 0);
     http_exchange_pool_trim(server, 0);
     tt_map_free(server->accounts);
-    tt_strangers_free(server->strangers);
+    tt_unauth_set_free(server->unauth_conns);
     tt_buf_fini(&server->scratch);
     nghttp2_session_callbacks_del(server->h2_callbacks);
     nghttp2_option_del(server->h2_options);
@@ -270,7 +270,7 @@ void tt_http_server_cut(struct tt_http_server *server,
         const struct tt_peer_identity *peer =
             conn->protocol ? tt_tls_stream_peer(conn->stream) : NULL;
         if (peer && is_cut(ctx, peer)) {
-            http_conn_doom(conn);
+            http_conn_abort(conn);
         }
     }
 }
@@ -289,7 +289,7 @@ void tt_http_server_expire(struct tt_http_server *server, uint64_t wall_ms)
             conn->protocol->drain(conn);
             http_conn_dirty(conn);
         } else if (wall_ms >= peer->not_after_ms + HTTP_EXPIRED_MS) {
-            http_conn_doom(conn);
+            http_conn_abort(conn);
         }
     }
 }

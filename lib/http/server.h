@@ -73,7 +73,7 @@ struct tt_http_handler {
  * accounted by network (lib/tls/unauthenticated.h). */
 struct tt_http_limits {
     uint32_t connections_max; /* across all authenticated clients */
-    uint32_t strangers_max;   /* unauthenticated connections; a new one evicts another */
+    uint32_t unauth_max;   /* unauthenticated connections; a new one evicts another */
     uint32_t connections_per_client_max; /* per authenticated client */
     uint32_t streams_per_connection_max; /* concurrent */
     uint32_t requests_per_client_max;    /* concurrent, per identity */
@@ -104,7 +104,7 @@ struct tt_http_server_config {
     /* Called when an unauthenticated request has an Authorization header and its body may exceed
      * the unauthenticated limit. The callback may call tt_http_authenticate or tt_http_allow;
      * otherwise, or if it is NULL, an oversized body is rejected. */
-    void (*announced)(void *ctx, struct tt_http_exchange *ex);
+    void (*preauth)(void *ctx, struct tt_http_exchange *ex);
 };
 /* Creates a server and starts listening. Call it on the loop's thread or before the loop starts. */
 int tt_http_server_new(const struct tt_http_server_config *config,
@@ -157,7 +157,7 @@ const struct tt_peer_identity *
 tt_http_peer(const struct tt_http_exchange *ex); /* NULL: no client certificate was presented */
 /* Records that the request was authenticated without a certificate, for example by a token. The
  * connection is accounted to `identity` from then on. Cheap if it is already authenticated. */
-void tt_http_know(struct tt_http_exchange *ex, struct tt_str identity);
+void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity);
 /* Raises the body limit to that of authenticated clients, for a request that can only be
  * authenticated once it is complete. The body is still charged to the unauthenticated share. */
 void tt_http_allow(struct tt_http_exchange *ex);

@@ -136,7 +136,7 @@ struct http_protocol {
     void (*abort)(struct tt_http_exchange *ex);
     void (*cut_request)(struct tt_http_exchange *ex); /* stops an upload that already has a response */
     void (*drain)(struct http_conn *conn);  /* rejects new requests; closes after the last response */
-    void (*refuse)(struct http_conn *conn); /* reports an exceeded limit and closes */
+    void (*reject)(struct http_conn *conn); /* reports an exceeded limit and closes */
     bool (*is_finished)(const struct http_conn *conn); /* all output is sent; the stream can close */
 };
 extern const struct http_protocol http1_protocol;
@@ -150,11 +150,11 @@ struct http_conn {
     const struct http_protocol *protocol; /* NULL until the handshake is done */
     void *state;                          /* owned by the protocol */
     struct http_account *account;         /* referenced; the network's, then the identity's */
-    struct tt_stranger stranger;          /* in server->unauth_conns until authenticated */
+    struct tt_unauth_conn unauth;          /* in server->unauth_conns until authenticated */
     struct tt_list exchanges;             /* owned; by ex.link */
     uint32_t exchange_count;
     bool wants_drain;                     /* an exchange may be waiting for on_drain */
-    bool is_doomed;                       /* abort at the next flush */
+    bool is_aborting;                       /* abort at the next flush */
     bool is_draining;                     /* no new requests */
     bool is_closing;                      /* close or abort was called on the stream */
     uint64_t idle_since_ms;   /* time of open or last exchange end; valid while idle */
@@ -170,7 +170,7 @@ struct tt_http_server {
     struct tt_http_limits limits;                              /* with defaults applied */
     struct tt_http_handler handler;                            /* copied */
     bool keeps_headers;
-    void (*announced)(void *ctx, struct tt_http_exchange *ex); /* may be NULL */
+    void (*preauth)(void *ctx, struct tt_http_exchange *ex); /* may be NULL */
     struct tt_tls_listener *listener;                          /* NULL when closed */
     uint16_t port;                                             /* the bound port */
     struct tt_list conns;                                      /* owned; by conn.link */
@@ -180,8 +180,8 @@ struct tt_http_server {
     uint32_t pool_count;
     uint32_t pool_low;       /* minimum pool size since the last sweep: the surplus */
     struct tt_map *accounts; /* by account.key; the last unref frees an account */
-    struct http_share known, unknown;  /* authenticated and unauthenticated clients */
-    struct tt_strangers *strangers;    /* owned; the unauthenticated connections */
+    struct http_share auth_share, unauth_share;  /* authenticated and unauthenticated clients */
+    struct tt_unauth_set *unauth_conns;    /* owned; the unauthenticated connections */
     struct tt_buf scratch;             /* HTTP/1.1 response heads */
     struct tt_http_server_stats stats; /* except connections_open, which is conn_count */
     void *h2_callbacks, *h2_options;   /* nghttp2_session_callbacks, nghttp2_option */
@@ -199,7 +199,7 @@ struct tt_http_server {
 void http_conn_accept(struct tt_http_server *server, int fd, const char *remote);
 void http_conn_dirty(struct http_conn *conn);
 void http_conn_flush(struct http_conn *conn);
-void http_conn_doom(struct http_conn *conn);
+void http_conn_abort(struct http_conn *conn);
 void http_conn_write(struct http_conn *conn, struct tt_str bytes);
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);

@@ -106,13 +106,13 @@ void tt_spdy_fini(struct tt_spdy *spdy)
 }
 
 /* Fills `buf` up to `required` bytes. Returns false if more input is needed. */
-static bool collect(struct tt_buf *buf, size_t wanted, struct tt_str *input)
+static bool collect(struct tt_buf *buf, size_t required, struct tt_str *input)
 {
-    size_t missing = wanted > buf->len ? wanted - buf->len : 0;
+    size_t missing = required > buf->len ? required - buf->len : 0;
     struct tt_str part = tt_str_head(*input, missing);
     tt_buf_str(buf, part);
     *input = tt_str_skip(*input, part.len);
-    return buf->len >= wanted;
+    return buf->len >= required;
 }
 
 /* Returns the next chunk of a data frame. Only the last chunk carries is_end. */

@@ -19,7 +19,7 @@ struct tt_http_tunnel {
     struct tt_byte_stream *stream;       /* frees itself after closed, as does this struct */
     struct tt_http_tunnel_events events;
     void *ctx;
-    struct tt_http_response *answer; /* owned; parses the upgrade response */
+    struct tt_http_response *response; /* owned; parses the upgrade response */
     struct tt_buf request;           /* buffered until connected */
     struct tt_buf reason;            /* the start of a rejection's body */
     bool is_plain;                   /* raw connection without HTTP */
@@ -52,10 +52,10 @@ static int code_of(int status)
     }
 }
 
-static void refused(struct tt_http_tunnel *tunnel)
+static void fail_rejected(struct tt_http_tunnel *tunnel)
 {
     struct tt_str reason = tt_str_trim(tt_buf_view(&tunnel->reason));
-    int status = tt_http_response_status(tunnel->answer);
+    int status = tt_http_response_status(tunnel->response);
     if (reason.len > 0 && status >= 300) {
         (void)TT_FAIL(&tunnel->err, code_of(status), "%.*s", TT_STR_ARG(reason));
     } else {
@@ -71,7 +71,7 @@ static size_t pick_handshake(const struct tt_http_tunnel *tunnel,
 {
     size_t all;
     size_t count = 0;
-    const struct tt_http_header *headers = tt_http_response_headers(tunnel->answer, &all);
+    const struct tt_http_header *headers = tt_http_response_headers(tunnel->response, &all);
     for (size_t i = 0; i < all && count < HEADERS_MAX; i++) {
         if (tt_http_is_handshake(headers[i].name)) {
             picked[count++] = headers[i];
@@ -80,15 +80,15 @@ static size_t pick_handshake(const struct tt_http_tunnel *tunnel,
     return count;
 }
 
-static void read_answer(struct tt_http_tunnel *tunnel, struct tt_str bytes)
+static void read_response(struct tt_http_tunnel *tunnel, struct tt_str bytes)
 {
     struct tt_http_header headers[HEADERS_MAX];
-    enum tt_http_response_state state = tt_http_response_read(tunnel->answer, &bytes);
+    enum tt_http_response_state state = tt_http_response_read(tunnel->response, &bytes);
     if (state == TT_HTTP_RESPONSE_MORE) {
         return;
     }
     if (state != TT_HTTP_RESPONSE_UPGRADED) {
-        refused(tunnel);
+        fail_rejected(tunnel);
         return;
     }
     size_t count = pick_handshake(tunnel, headers);
@@ -123,7 +123,7 @@ static void stream_data(void *ctx, struct tt_str bytes)
     if (tunnel->is_open) {
         tunnel->events.data(tunnel->ctx, bytes);
     } else {
-        read_answer(tunnel, bytes);
+        read_response(tunnel, bytes);
     }
 }
 
@@ -137,7 +137,7 @@ static void stream_writable(void *ctx)
 
 static void tunnel_free(struct tt_http_tunnel *tunnel)
 {
-    tt_http_response_free(tunnel->answer);
+    tt_http_response_free(tunnel->response);
     tt_buf_fini(&tunnel->request);
     tt_buf_fini(&tunnel->reason);
     tt_free(tunnel);
@@ -176,12 +176,12 @@ static int write_request(struct tt_http_tunnel *tunnel, const struct tt_http_tun
 int tt_http_tunnel_open(const struct tt_http_tunnel_config *config,
                         struct tt_http_tunnel **ret_tunnel, struct tt_err *err)
 {
-    static const struct tt_http_response_events answer_events = {.body = on_body};
+    static const struct tt_http_response_events response_events = {.body = on_body};
     struct tt_http_tunnel *tunnel = TT_NEW(struct tt_http_tunnel);
     tunnel->events = config->events;
     tunnel->ctx = config->ctx;
     tunnel->is_plain = config->is_plain;
-    tunnel->answer = tt_http_response_new(&answer_events, tunnel, false);
+    tunnel->response = tt_http_response_new(&response_events, tunnel, false);
     tt_err_init(&tunnel->err);
     tt_buf_init(&tunnel->request, REQUEST_MAX);
     tt_buf_init(&tunnel->reason, REASON_MAX);
@@ -214,10 +214,10 @@ int tt_http_tunnel_write(struct tt_http_tunnel *tunnel, struct tt_str bytes)
     return r;
 }
 
-int tt_http_tunnel_refusal(const struct tt_http_tunnel *tunnel, struct tt_str *ret_body)
+int tt_http_tunnel_rejection(const struct tt_http_tunnel *tunnel, struct tt_str *ret_body)
 {
     *ret_body = tt_buf_view(&tunnel->reason);
-    return tunnel->is_open ? 0 : tt_http_response_status(tunnel->answer);
+    return tunnel->is_open ? 0 : tt_http_response_status(tunnel->response);
 }
 
 bool tt_http_tunnel_is_full(const struct tt_http_tunnel *tunnel)

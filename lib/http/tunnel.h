@@ -42,7 +42,7 @@ int tt_http_tunnel_open(const struct tt_http_tunnel_config *config,
                         struct tt_http_tunnel **ret_tunnel, struct tt_err *err) TT_MUST_USE;
 /* Returns the HTTP status of a rejected upgrade, or 0 if there was no response, and its body
  * truncated to a few KiB. Call it from `closed`. */
-int tt_http_tunnel_refusal(const struct tt_http_tunnel *tunnel, struct tt_str *ret_body);
+int tt_http_tunnel_rejection(const struct tt_http_tunnel *tunnel, struct tt_str *ret_body);
 /* Queues a copy of `bytes` and flushes it. Returns TT_EBUSY if nothing was queued. Call it only
  * after `opened`. */
 int tt_http_tunnel_write(struct tt_http_tunnel *tunnel, struct tt_str bytes) TT_MUST_USE;

@@ -11,12 +11,12 @@ enum {
     ARENA_MAX = 64 << 20,
 };
 
-static void *arena_take(void *ctx, size_t size)
+static void *pb_alloc(void *ctx, size_t size)
 {
     return tt_arena_alloc(ctx, size);
 }
 
-static void arena_leave(void *ctx, void *p)
+static void pb_free(void *ctx, void *p)
 {
     (void)ctx; /* the arena is freed as a whole */
     (void)p;
@@ -26,7 +26,7 @@ ProtobufCMessage *tt_unary_decode(const ProtobufCMessageDescriptor *type, struct
                                   struct tt_arena *arena)
 {
     ProtobufCAllocator allocator = {
-        .alloc = arena_take, .free = arena_leave, .allocator_data = arena};
+        .alloc = pb_alloc, .free = pb_free, .allocator_data = arena};
     return protobuf_c_message_unpack(type, &allocator, bytes.len, (const uint8_t *)bytes.ptr);
 }
 

@@ -20,7 +20,7 @@ void tt_websocket_accept(struct tt_str key, char out[TT_WEBSOCKET_ACCEPT_SIZE])
 }
 
 /* Returns the size of the frame header, based on the bytes read so far. */
-static size_t head_wanted(const struct tt_websocket *socket)
+static size_t expected_head_size(const struct tt_websocket *socket)
 {
     size_t size = socket->head_size < 2 ? 0 : socket->head[1] & 0x7fU;
     return 2 + (size == 126 ? 2U : size == 127 ? 8U : 0U) + MASK_SIZE;
@@ -37,8 +37,8 @@ static int begin_payload(struct tt_websocket *socket)
     }
     bool is_control = opcode >= TT_WEBSOCKET_CLOSE;
     bool is_known = opcode <= TT_WEBSOCKET_BINARY || (is_control && opcode <= TT_WEBSOCKET_PONG);
-    bool is_lost = opcode == 0 && socket->kind == 0; /* continuation without a message */
-    if ((first & RESERVED) != 0 || (socket->head[1] & MASKED) == 0 || !is_known || is_lost ||
+    bool is_orphan = opcode == 0 && socket->kind == 0; /* continuation without a message */
+    if ((first & RESERVED) != 0 || (socket->head[1] & MASKED) == 0 || !is_known || is_orphan ||
         (is_control && (size > CONTROL_MAX || (first & FIN) == 0))) {
         return TT_EPROTO;
     }
@@ -52,21 +52,21 @@ static int begin_payload(struct tt_websocket *socket)
     return TT_OK;
 }
 
-static void take_piece(struct tt_websocket *socket, struct tt_str *input,
-                       struct tt_websocket_piece *ret_piece)
+static void read_chunk(struct tt_websocket *socket, struct tt_str *input,
+                       struct tt_websocket_chunk *ret_chunk)
 {
     unsigned opcode = socket->head[0] & 0x0fU;
     bool is_control = opcode >= TT_WEBSOCKET_CLOSE;
     const uint8_t *mask = socket->head + socket->head_size - MASK_SIZE;
-    struct tt_str part = tt_str_head(*input, TT_WEBSOCKET_PIECE_MAX);
+    struct tt_str part = tt_str_head(*input, TT_WEBSOCKET_CHUNK_MAX);
     part = socket->left < part.len ? tt_str_head(part, (size_t)socket->left) : part;
     for (size_t i = 0; i < part.len; i++) {
-        socket->piece[i] = (char)((uint8_t)part.ptr[i] ^ mask[socket->mask_at++ % MASK_SIZE]);
+        socket->chunk[i] = (char)((uint8_t)part.ptr[i] ^ mask[socket->mask_at++ % MASK_SIZE]);
     }
     *input = tt_str_skip(*input, part.len);
     socket->left -= part.len;
-    *ret_piece = (struct tt_websocket_piece){
-        is_control ? (enum tt_websocket_kind)opcode : socket->kind, tt_str(socket->piece, part.len),
+    *ret_chunk = (struct tt_websocket_chunk){
+        is_control ? (enum tt_websocket_kind)opcode : socket->kind, tt_str(socket->chunk, part.len),
         is_control || socket->is_first};
     socket->is_first = socket->is_first && is_control;
     if (socket->left == 0) {
@@ -76,13 +76,13 @@ static void take_piece(struct tt_websocket *socket, struct tt_str *input,
 }
 
 bool tt_websocket_next(struct tt_websocket *socket, struct tt_str *input,
-                       struct tt_websocket_piece *ret_piece, int *ret_code)
+                       struct tt_websocket_chunk *ret_chunk, int *ret_code)
 {
     *ret_code = TT_OK;
     while (!socket->in_payload && input->len > 0) {
         socket->head[socket->head_size++] = (uint8_t)input->ptr[0];
         *input = tt_str_skip(*input, 1);
-        if (socket->head_size >= 2 && socket->head_size == head_wanted(socket)) {
+        if (socket->head_size >= 2 && socket->head_size == expected_head_size(socket)) {
             *ret_code = begin_payload(socket);
             if (*ret_code != TT_OK) {
                 return false;
@@ -92,7 +92,7 @@ bool tt_websocket_next(struct tt_websocket *socket, struct tt_str *input,
     if (!socket->in_payload || (input->len == 0 && socket->left > 0)) {
         return false;
     }
-    take_piece(socket, input, ret_piece);
+    read_chunk(socket, input, ret_chunk);
     return true;
 }
 

@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 
-enum { TT_WEBSOCKET_ACCEPT_SIZE = 29, TT_WEBSOCKET_PIECE_MAX = 8 << 10 };
+enum { TT_WEBSOCKET_ACCEPT_SIZE = 29, TT_WEBSOCKET_CHUNK_MAX = 8 << 10 };
 enum tt_websocket_kind {
     TT_WEBSOCKET_TEXT = 1,
     TT_WEBSOCKET_BINARY = 2,
@@ -17,7 +17,7 @@ enum tt_websocket_kind {
     TT_WEBSOCKET_PING = 9, /* respond with a PONG of the same bytes */
     TT_WEBSOCKET_PONG = 10,
 };
-struct tt_websocket_piece {
+struct tt_websocket_chunk {
     enum tt_websocket_kind kind; /* type of the enclosing message */
     struct tt_str bytes;         /* unmasked */
     bool is_first;               /* first chunk of its message */
@@ -30,14 +30,14 @@ struct tt_websocket {
     enum tt_websocket_kind kind;        /* type of the message that continuation frames extend */
     bool in_payload;                    /* the header is complete */
     bool is_first;                      /* no chunk of this message was delivered yet */
-    char piece[TT_WEBSOCKET_PIECE_MAX]; /* backs the most recent chunk */
+    char chunk[TT_WEBSOCKET_CHUNK_MAX]; /* backs the most recent chunk */
 };
 /* Computes the sec-websocket-accept value for a sec-websocket-key. */
 void tt_websocket_accept(struct tt_str key, char out[TT_WEBSOCKET_ACCEPT_SIZE]);
 /* Consumes *input up to the next chunk and returns true. Returns false if the input is exhausted or
  * invalid; *ret_code distinguishes the two. Start with a zeroed `socket`. */
 bool tt_websocket_next(struct tt_websocket *socket, struct tt_str *input,
-                       struct tt_websocket_piece *ret_piece, int *ret_code);
+                       struct tt_websocket_chunk *ret_chunk, int *ret_code);
 /* Appends a complete message whose payload is `first` (may be empty) followed by `second`. */
 void tt_websocket_put(struct tt_buf *out, enum tt_websocket_kind kind, struct tt_str first,
                       struct tt_str second);

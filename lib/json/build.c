@@ -16,22 +16,22 @@ struct builder {
 
 static bool put(struct builder *builder, yyjson_mut_val *value)
 {
-    yyjson_mut_val *around = builder->depth > 0 ? builder->open[builder->depth - 1] : NULL;
+    yyjson_mut_val *parent = builder->depth > 0 ? builder->open[builder->depth - 1] : NULL;
     if (value == NULL) {
         return false;
     }
-    if (around == NULL) {
+    if (parent == NULL) {
         TT_ASSERT(builder->root == NULL);
         builder->root = value;
         return true;
     }
-    if (yyjson_mut_is_arr(around)) {
-        return yyjson_mut_arr_append(around, value);
+    if (yyjson_mut_is_arr(parent)) {
+        return yyjson_mut_arr_append(parent, value);
     }
     struct tt_str name = builder->name;
     TT_ASSERT(name.len > 0);
     builder->name = TT_STR("");
-    return yyjson_mut_obj_add(around, yyjson_mut_strn(builder->doc, name.ptr, name.len), value);
+    return yyjson_mut_obj_add(parent, yyjson_mut_strn(builder->doc, name.ptr, name.len), value);
 }
 
 static bool begin(struct builder *builder, yyjson_mut_val *container)
@@ -77,12 +77,12 @@ static yyjson_mut_val *value_of(yyjson_mut_doc *doc, const struct tt_json_in *in
     return NULL;
 }
 
-static bool fill(struct builder *builder, bool may_miss)
+static bool interpolate(struct builder *builder, bool is_optional)
 {
     TT_ASSERT(builder->left > 0);
     const struct tt_json_in *in = builder->in++;
     builder->left--;
-    if (may_miss && is_empty(in)) {
+    if (is_optional && is_empty(in)) {
         builder->name = TT_STR("");
         return true;
     }
@@ -106,7 +106,7 @@ static bool step(struct builder *builder, const char *at, size_t *ret_size)
         return true;
     case '%':
         *ret_size += at[1] == '?' ? 1 : 0;
-        return fill(builder, at[1] == '?');
+        return interpolate(builder, at[1] == '?');
     case 't':
         TT_ASSERT(strncmp(at, "true", 4) == 0);
         *ret_size = sizeof "true" - 1;

@@ -45,11 +45,11 @@ struct marks {
 #ifdef __SSE2__
 static inline uint64_t equal(const __m128i part[4], char c)
 {
-    const __m128i wanted = _mm_set1_epi8(c);
-    uint64_t a = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[0], wanted));
-    uint64_t b = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[1], wanted));
-    uint64_t d = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[2], wanted));
-    uint64_t e = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[3], wanted));
+    const __m128i needle = _mm_set1_epi8(c);
+    uint64_t a = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[0], needle));
+    uint64_t b = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[1], needle));
+    uint64_t d = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[2], needle));
+    uint64_t e = (uint16_t)_mm_movemask_epi8(_mm_cmpeq_epi8(part[3], needle));
     return a | b << 16 | d << 32 | e << 48;
 }
 
@@ -86,7 +86,7 @@ struct scan {
 };
 
 /* Returns the mask of unescaped quotes. */
-static uint64_t real_quotes(struct scan *scan, const struct marks *marks)
+static uint64_t unescaped_quotes(struct scan *scan, const struct marks *marks)
 {
     uint64_t escaped = scan->is_escaped;
     scan->is_escaped = 0;
@@ -103,7 +103,7 @@ static uint64_t real_quotes(struct scan *scan, const struct marks *marks)
 /* Clears the brackets that are inside strings. */
 static void drop_strings(struct scan *scan, struct marks *marks)
 {
-    uint64_t inside = real_quotes(scan, marks); /* prefix XOR marks the string interiors */
+    uint64_t inside = unescaped_quotes(scan, marks); /* prefix XOR marks the string interiors */
     inside ^= inside << 1;
     inside ^= inside << 2;
     inside ^= inside << 4;
@@ -219,27 +219,27 @@ struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name)
 }
 
 /* The extent of a member, including the comma before it. Both offsets are 0 if it is absent. */
-struct place {
+struct extent {
     size_t begin, end; /* offsets */
 };
 
-static struct place find_member(struct tt_str text, struct tt_str name)
+static struct extent find_member(struct tt_str text, struct tt_str name)
 {
     size_t value = 0;
     if (find_members(text, 1, &name, 1, &value) == 0) {
-        return (struct place){0, 0};
+        return (struct extent){0, 0};
     }
     size_t begin = value - name.len - 3; /* two quotes and the colon */
-    return (struct place){begin - (text.ptr[begin - 1] == ','), value_end(text, value)};
+    return (struct extent){begin - (text.ptr[begin - 1] == ','), value_end(text, value)};
 }
 
-bool tt_json_find_same_but(struct tt_str a, struct tt_str b, struct tt_str name)
+bool tt_json_find_equal_except(struct tt_str a, struct tt_str b, struct tt_str name)
 {
-    struct place in_a = find_member(a, name), in_b = find_member(b, name);
+    struct extent in_a = find_member(a, name), in_b = find_member(b, name);
     if (in_a.end == 0) {
-        in_a = (struct place){in_b.begin, in_b.begin};
+        in_a = (struct extent){in_b.begin, in_b.begin};
     } else if (in_b.end == 0) {
-        in_b = (struct place){in_a.begin, in_a.begin};
+        in_b = (struct extent){in_a.begin, in_a.begin};
     }
     return in_a.begin <= a.len && in_b.begin <= b.len &&
            tt_str_eq(tt_str_head(a, in_a.begin), tt_str_head(b, in_b.begin)) &&

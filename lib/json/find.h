@@ -19,6 +19,6 @@ struct tt_str tt_json_find_str(struct tt_str text, struct tt_str part, struct tt
 /* Returns the JSON text of the top-level member `name`, or "" if it is absent. */
 struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name);
 /* Reports whether two objects are identical except for the member `name`. */
-bool tt_json_find_same_but(struct tt_str a, struct tt_str b, struct tt_str name);
+bool tt_json_find_equal_except(struct tt_str a, struct tt_str b, struct tt_str name);
 
 #endif

@@ -87,9 +87,9 @@ void tt_issues_append(struct tt_issues *to, const struct tt_issues *from)
         tt_issues_add(to, issue->kind, issue->field, "%.*s", TT_STR_ARG(issue->message));
     }
     to->dropped += from->dropped;
-    if (from->refusal.len > 0) {
-        const char *copy = tt_arena_strndup(to->arena, from->refusal.ptr, from->refusal.len);
-        to->refusal = copy ? tt_str(copy, from->refusal.len) : TT_STR("");
+    if (from->rejection.len > 0) {
+        const char *copy = tt_arena_strndup(to->arena, from->rejection.ptr, from->rejection.len);
+        to->rejection = copy ? tt_str(copy, from->rejection.len) : TT_STR("");
     }
 }
 

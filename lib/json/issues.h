@@ -44,7 +44,7 @@ struct tt_issues {
     struct tt_issue *items; /* NULL until the first issue */
     size_t count;
     size_t dropped;         /* issues that were not recorded */
-    struct tt_str refusal;  /* The full message of the resulting rejection, which may not fit in an error frame. Allocated in the arena; "" if there is none. */
+    struct tt_str rejection;  /* The full message of the resulting rejection, which may not fit in an error frame. Allocated in the arena; "" if there is none. */
 };
 void tt_issues_init(struct tt_issues *issues, struct tt_arena *arena);
 /* Adds an issue. Copies `field` and formats the message into the arena. */

@@ -122,18 +122,18 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
     }
     yyjson_alc alc;
     tt_json_alc(arena, &alc);
-    yyjson_read_err why;
+    yyjson_read_err read_err;
     /* Without YYJSON_READ_INSITU, yyjson copies the text and does not modify it. */
     union {
         const char *in; /* the caller's text; never written */
         char *out;      /* non-const alias for yyjson */
     } bytes = {.in = text.ptr};
-    yyjson_doc *doc = yyjson_read_opts(bytes.out, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc, &why);
+    yyjson_doc *doc = yyjson_read_opts(bytes.out, text.len, YYJSON_READ_NUMBER_AS_RAW, &alc, &read_err);
     if (doc == NULL) {
-        if (why.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION) {
+        if (read_err.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION) {
             return TT_FAIL(err, TT_ETOOLARGE, "the JSON exceeds the per-request memory limit");
         }
-        return TT_FAIL(err, TT_EBADREQUEST, "invalid JSON at byte %zu: %s", why.pos, why.msg);
+        return TT_FAIL(err, TT_EBADREQUEST, "invalid JSON at byte %zu: %s", read_err.pos, read_err.msg);
     }
     if (has_nul(text, yyjson_doc_get_root(doc))) {
         return TT_FAIL(err, TT_EBADREQUEST, "a JSON string contains a NUL character");
@@ -175,7 +175,7 @@ static int thaw_duplicate(struct thaw *t, yyjson_val *key, const struct tt_field
 {
     struct tt_field_path path = {.parent = parent, .name = ikey(key)};
     struct tt_str text = tt_field_path_format(&path, t->arena);
-    if (t->duplicates == TT_JSON_DUPLICATES_REFUSE || t->issues == NULL) {
+    if (t->duplicates == TT_JSON_DUPLICATES_REJECT || t->issues == NULL) {
         return TT_FAIL(t->err, TT_EBADREQUEST, "duplicate field \"%.*s\"", TT_STR_ARG(text));
     }
     tt_issues_add(t->issues, TT_ISSUE_DUPLICATE_FIELD, text, "duplicate field \"%.*s\"",
@@ -227,7 +227,7 @@ static int cmp_name(const void *a, const void *b)
     return c != 0 ? c : (*x > *y) - (*x < *y);
 }
 
-static int cmp_place(const void *a, const void *b)
+static int cmp_position(const void *a, const void *b)
 {
     yyjson_val *const *x = a, *const *y = b;
     return (*x > *y) - (*x < *y);
@@ -258,7 +258,7 @@ static int shadowed_large(struct thaw *t, yyjson_val *obj, const struct tt_field
             out->keys[out->count++] = keys[i]; /* never overtakes the read index */
         }
     }
-    qsort(out->keys, out->count, sizeof(yyjson_val *), cmp_place);
+    qsort(out->keys, out->count, sizeof(yyjson_val *), cmp_position);
     return TT_OK;
 }
 
@@ -271,7 +271,7 @@ static int find_shadowed(struct thaw *t, yyjson_val *obj, const struct tt_field_
         return shadowed_large(t, obj, path, out);
     }
     int r = shadowed_small(t, obj, path, out);
-    qsort(out->keys, out->count, sizeof(yyjson_val *), cmp_place);
+    qsort(out->keys, out->count, sizeof(yyjson_val *), cmp_position);
     return r;
 }
 
@@ -297,14 +297,14 @@ static bool may_repeat(yyjson_val *obj)
 
 /* Converts the members of an object, except those in `omitted`, which may be NULL. */
 static int thaw_members(struct thaw *t, yyjson_val *val, const struct tt_field_path *path,
-                        yyjson_mut_val *out, const struct shadowed *gone)
+                        yyjson_mut_val *out, const struct shadowed *omitted)
 {
-    size_t next_gone = 0;
+    size_t next_omitted = 0;
     int r = TT_OK;
     yyjson_obj_iter it = yyjson_obj_iter_with(val);
     for (yyjson_val *key; r == TT_OK && (key = yyjson_obj_iter_next(&it)) != NULL;) {
-        if (gone != NULL && next_gone < gone->count && gone->keys[next_gone] == key) {
-            next_gone++;
+        if (omitted != NULL && next_omitted < omitted->count && omitted->keys[next_omitted] == key) {
+            next_omitted++;
             continue;
         }
         struct tt_field_path here = {.parent = path, .name = ikey(key)};
@@ -324,9 +324,9 @@ static int thaw_object(struct thaw *t, yyjson_val *val, const struct tt_field_pa
     if (!t->check || !may_repeat(val)) {
         return thaw_members(t, val, path, out, NULL);
     }
-    struct shadowed gone;
-    int r = find_shadowed(t, val, path, &gone);
-    return r ? r : thaw_members(t, val, path, out, &gone);
+    struct shadowed omitted;
+    int r = find_shadowed(t, val, path, &omitted);
+    return r ? r : thaw_members(t, val, path, out, &omitted);
 }
 
 static int thaw_array(struct thaw *t, yyjson_val *val, const struct tt_field_path *path,

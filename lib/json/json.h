@@ -33,7 +33,7 @@ enum {
 void tt_json_alc(struct tt_arena *arena, yyjson_alc *ret_alc);
 
 enum tt_json_duplicates {
-    TT_JSON_DUPLICATES_REFUSE, /* TT_EBADREQUEST naming the path */
+    TT_JSON_DUPLICATES_REJECT, /* TT_EBADREQUEST naming the path */
     TT_JSON_DUPLICATES_REPORT, /* one TT_ISSUE_DUPLICATE_FIELD each; the last member wins */
 };
 /* Parses `text` into a mutable document in the arena, copying everything. `issues` is needed only

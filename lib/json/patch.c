@@ -21,7 +21,7 @@ struct patching {
     struct tt_err *err;   /* borrowed; may be NULL */
 };
 /* The location that a pointer resolves to. */
-struct place {
+struct location {
     yyjson_mut_val *parent; /* NULL: the root itself */
     yyjson_mut_val *val;    /* NULL: no value exists there */
     struct tt_str name;     /* unescaped member name, if parent is an object */
@@ -42,7 +42,7 @@ static int no_memory(struct tt_err *err)
 struct members {
     yyjson_mut_val *object; /* the target */
     struct tt_map *keys; /* owned; name to key; NULL: few enough to scan */
-    bool has_gone;       /* a member was removed from keys but not yet from object */
+    bool has_removed;       /* a member was removed from keys but not yet from object */
 };
 
 static void members_init(struct members *members, yyjson_mut_val *object, size_t more)
@@ -65,7 +65,7 @@ static void members_init(struct members *members, yyjson_mut_val *object, size_t
 static void members_fini(struct members *members)
 {
     yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(members->object);
-    for (yyjson_mut_val *key; members->has_gone && (key = yyjson_mut_obj_iter_next(&it)) != NULL;) {
+    for (yyjson_mut_val *key; members->has_removed && (key = yyjson_mut_obj_iter_next(&it)) != NULL;) {
         if (tt_map_get(members->keys, tt_json_mut_str_of(key)) != key) {
             (void)yyjson_mut_obj_iter_remove(&it); /* the removed value is not needed */
         }
@@ -87,7 +87,7 @@ static void members_remove(struct members *members, struct tt_str name)
     if (members->keys == NULL) {
         (void)tt_json_remove(members->object, name); /* absent is fine */
     } else {
-        members->has_gone |= tt_map_remove(members->keys, name);
+        members->has_removed |= tt_map_remove(members->keys, name);
     }
 }
 
@@ -170,10 +170,10 @@ int tt_json_merge_patch(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_
     return r;
 }
 
-static int op_fail(struct patching *p, int code, struct tt_str path, const char *why)
+static int op_fail(struct patching *p, int code, struct tt_str path, const char *reason)
 {
     return TT_FAIL(p->err, code, "JSON patch operation %zu: path \"%.*s\": %s", p->index,
-                   TT_STR_ARG(tt_str_head(path, 100)), why);
+                   TT_STR_ARG(tt_str_head(path, 100)), reason);
 }
 
 /* Unescapes ~0 to '~' and ~1 to '/'. */
@@ -217,27 +217,27 @@ static bool parse_index(struct tt_str part, size_t count, size_t *ret)
 }
 
 /* Descends one level from loc->val. */
-static int descend(struct patching *p, struct place *place, struct tt_str part, struct tt_str path)
+static int descend(struct patching *p, struct location *loc, struct tt_str part, struct tt_str path)
 {
-    yyjson_mut_val *parent = place->val;
-    place->parent = parent;
-    place->depth++;
-    if (place->depth > TT_JSON_DEPTH_MAX) {
+    yyjson_mut_val *parent = loc->val;
+    loc->parent = parent;
+    loc->depth++;
+    if (loc->depth > TT_JSON_DEPTH_MAX) {
         return op_fail(p, TT_EINVALID, path, "is too deep");
     }
     if (yyjson_mut_is_obj(parent)) {
         p->steps += yyjson_mut_obj_size(parent);
-        if (!unescape(p, part, &place->name)) {
+        if (!unescape(p, part, &loc->name)) {
             return op_fail(p, TT_EBADREQUEST, path, "has an invalid escape");
         }
-        place->val = tt_json_member(parent, place->name);
+        loc->val = tt_json_member(parent, loc->name);
     } else if (yyjson_mut_is_arr(parent)) {
         size_t count = yyjson_mut_arr_size(parent);
-        if (!parse_index(part, count, &place->at)) {
+        if (!parse_index(part, count, &loc->at)) {
             return op_fail(p, TT_EINVALID, path, "is not a valid index of that array");
         }
-        p->steps += place->at;
-        place->val = place->at < count ? yyjson_mut_arr_get(parent, place->at) : NULL;
+        p->steps += loc->at;
+        loc->val = loc->at < count ? yyjson_mut_arr_get(parent, loc->at) : NULL;
     } else {
         return op_fail(p, TT_EINVALID, path, "does not exist");
     }
@@ -245,10 +245,10 @@ static int descend(struct patching *p, struct place *place, struct tt_str part, 
                                  : TT_FAIL(p->err, TT_ETOOLARGE, "the JSON patch is too large");
 }
 
-static int resolve(struct patching *p, struct tt_str path, struct place *ret)
+static int resolve(struct patching *p, struct tt_str path, struct location *ret)
 {
     struct tt_str rest = path, part;
-    *ret = (struct place){.val = p->root};
+    *ret = (struct location){.val = p->root};
     if (path.len == 0) {
         return TT_OK;
     }
@@ -269,27 +269,27 @@ static int resolve(struct patching *p, struct tt_str path, struct place *ret)
     return TT_OK;
 }
 
-static bool put_at(struct patching *p, const struct place *place, yyjson_mut_val *val, bool replace)
+static bool put_at(struct patching *p, const struct location *loc, yyjson_mut_val *val, bool replace)
 {
-    if (place->parent == NULL) {
+    if (loc->parent == NULL) {
         p->root = val;
         return true;
     }
-    if (yyjson_mut_is_obj(place->parent)) {
-        return tt_json_put(p->doc, place->parent, place->name, val);
+    if (yyjson_mut_is_obj(loc->parent)) {
+        return tt_json_put(p->doc, loc->parent, loc->name, val);
     }
-    return replace ? yyjson_mut_arr_replace(place->parent, place->at, val) != NULL
-                   : yyjson_mut_arr_insert(place->parent, val, place->at);
+    return replace ? yyjson_mut_arr_replace(loc->parent, loc->at, val) != NULL
+                   : yyjson_mut_arr_insert(loc->parent, val, loc->at);
 }
 
-static void remove_at(struct patching *p, const struct place *place)
+static void remove_at(struct patching *p, const struct location *loc)
 {
-    if (place->parent == NULL) {
+    if (loc->parent == NULL) {
         p->root = yyjson_mut_null(p->doc);
-    } else if (yyjson_mut_is_obj(place->parent)) {
-        (void)tt_json_remove(place->parent, place->name); /* resolve found it */
+    } else if (yyjson_mut_is_obj(loc->parent)) {
+        (void)tt_json_remove(loc->parent, loc->name); /* resolve found it */
     } else {
-        (void)yyjson_mut_arr_remove(place->parent, place->at); /* resolve found it */
+        (void)yyjson_mut_arr_remove(loc->parent, loc->at); /* resolve found it */
     }
 }
 
@@ -316,7 +316,7 @@ static size_t count_values(yyjson_mut_val *val, unsigned depth, unsigned *deepes
 }
 
 /* Copies `val` for insertion at `loc`, enforcing the size and depth limits. */
-static int copy_for(struct patching *p, const struct place *place, yyjson_mut_val *val,
+static int copy_for(struct patching *p, const struct location *loc, yyjson_mut_val *val,
                     struct tt_str path, yyjson_mut_val **ret)
 {
     unsigned deepest = 0;
@@ -324,7 +324,7 @@ static int copy_for(struct patching *p, const struct place *place, yyjson_mut_va
     if (p->values > TT_JSON_PATCH_VALUES_MAX) {
         return TT_FAIL(p->err, TT_ETOOLARGE, "the result of the JSON patch is too large");
     }
-    if (place->depth + deepest > TT_JSON_DEPTH_MAX) {
+    if (loc->depth + deepest > TT_JSON_DEPTH_MAX) {
         return op_fail(p, TT_EINVALID, path, "the result would be nested too deeply");
     }
     *ret = tt_json_copy(p->doc, val);
@@ -333,19 +333,19 @@ static int copy_for(struct patching *p, const struct place *place, yyjson_mut_va
 
 static int op_put(struct patching *p, struct tt_str path, yyjson_mut_val *val, bool replace)
 {
-    struct place place;
+    struct location loc;
     yyjson_mut_val *copy = NULL;
-    int r = resolve(p, path, &place);
-    if (r == TT_OK && replace && place.val == NULL) {
+    int r = resolve(p, path, &loc);
+    if (r == TT_OK && replace && loc.val == NULL) {
         return op_fail(p, TT_EINVALID, path, "does not exist");
     }
     if (r == TT_OK && val == NULL) {
         return op_fail(p, TT_EBADREQUEST, path, "the operation has no value");
     }
     if (r == TT_OK) {
-        r = copy_for(p, &place, val, path, &copy);
+        r = copy_for(p, &loc, val, path, &copy);
     }
-    if (r == TT_OK && !put_at(p, &place, copy, replace)) {
+    if (r == TT_OK && !put_at(p, &loc, copy, replace)) {
         r = no_memory(p->err);
     }
     return r;
@@ -353,21 +353,21 @@ static int op_put(struct patching *p, struct tt_str path, yyjson_mut_val *val, b
 
 static int op_remove(struct patching *p, struct tt_str path)
 {
-    struct place place;
-    int r = resolve(p, path, &place);
+    struct location loc;
+    int r = resolve(p, path, &loc);
     if (r < 0) {
         return r;
     }
-    if (place.val == NULL) {
+    if (loc.val == NULL) {
         return op_fail(p, TT_EINVALID, path, "does not exist");
     }
-    remove_at(p, &place);
+    remove_at(p, &loc);
     return TT_OK;
 }
 
 static int op_copy(struct patching *p, struct tt_str path, struct tt_str from, bool move)
 {
-    struct place source;
+    struct location source;
     int r = resolve(p, from, &source);
     if (r < 0) {
         return r;
@@ -390,9 +390,9 @@ static int op_copy(struct patching *p, struct tt_str path, struct tt_str from, b
 
 static int op_test(struct patching *p, struct tt_str path, yyjson_mut_val *val)
 {
-    struct place place;
-    int r = resolve(p, path, &place);
-    if (r == TT_OK && (place.val == NULL || !tt_json_equal(place.val, val))) {
+    struct location loc;
+    int r = resolve(p, path, &loc);
+    if (r == TT_OK && (loc.val == NULL || !tt_json_equal(loc.val, val))) {
         r = op_fail(p, TT_EINVALID, path, "the test failed");
     }
     return r;

@@ -16,7 +16,7 @@ struct step {
     int64_t end;                 /* STEP_SLICE: exclusive end; INT64_MAX: none */
     int64_t stride;              /* STEP_SLICE: positive */
     const struct filter *filter; /* STEP_FILTER */
-    struct step *also;           /* next selector of a union such as ['a','b']; may be NULL */
+    struct step *next_selector;           /* next selector of a union such as ['a','b']; may be NULL */
     struct step *next;           /* NULL: the last */
 };
 
@@ -24,7 +24,7 @@ struct tt_json_path {
     struct step *first; /* NULL: the root itself */
 };
 
-enum filter_kind { FILTER_OR, FILTER_AND, FILTER_NOT, FILTER_THERE, FILTER_COMPARE };
+enum filter_kind { FILTER_OR, FILTER_AND, FILTER_NOT, FILTER_EXISTS, FILTER_COMPARE };
 enum compare { COMPARE_EQ, COMPARE_NE, COMPARE_LE, COMPARE_GE, COMPARE_LT, COMPARE_GT };
 
 struct operand {
@@ -62,15 +62,15 @@ static int fail_here(struct parser *p, const char *what)
                    what, at + 1);
 }
 
-static void *make(struct parser *p, size_t size, int *ret_code)
+static void *alloc_zeroed(struct parser *p, size_t size, int *ret_code)
 {
-    void *made = tt_arena_alloc(p->arena, size);
-    if (made == NULL) {
+    void *block = tt_arena_alloc(p->arena, size);
+    if (block == NULL) {
         *ret_code = TT_FAIL(p->err, TT_ETOOLARGE, "the path exceeds the memory limit");
         return NULL;
     }
     *ret_code = TT_OK;
-    return memset(made, 0, size);
+    return memset(block, 0, size);
 }
 
 static char peek(const struct parser *p)
@@ -80,10 +80,10 @@ static char peek(const struct parser *p)
 
 static bool take(struct parser *p, const char *word)
 {
-    struct tt_str wanted = tt_str_c(word);
-    bool is_there = tt_str_starts(p->rest, wanted);
-    p->rest = tt_str_skip(p->rest, is_there ? wanted.len : 0);
-    return is_there;
+    struct tt_str expected = tt_str_c(word);
+    bool is_present = tt_str_starts(p->rest, expected);
+    p->rest = tt_str_skip(p->rest, is_present ? expected.len : 0);
+    return is_present;
 }
 
 static void skip_space(struct parser *p)
@@ -103,7 +103,7 @@ static int parse_quoted(struct parser *p, struct tt_str *ret)
 {
     char quote = peek(p);
     int r;
-    char *out = make(p, p->rest.len, &r);
+    char *out = alloc_zeroed(p, p->rest.len, &r);
     if (out == NULL) {
         return r;
     }
@@ -195,11 +195,11 @@ static int parse_brackets(struct parser *p, struct step *first)
         if (!take(p, ",")) {
             return fail_here(p, "expected ]");
         }
-        step->also = make(p, sizeof *step, &r);
-        if (step->also == NULL) {
+        step->next_selector = alloc_zeroed(p, sizeof *step, &r);
+        if (step->next_selector == NULL) {
             return r;
         }
-        step = step->also;
+        step = step->next_selector;
     }
 }
 
@@ -209,7 +209,7 @@ static int parse_name(struct parser *p, struct tt_str *ret)
     size_t size = 0;
     size_t at = 0;
     int r;
-    char *out = make(p, p->rest.len + 1, &r);
+    char *out = alloc_zeroed(p, p->rest.len + 1, &r);
     if (out == NULL) {
         return r;
     }
@@ -246,7 +246,7 @@ static int parse_step(struct parser *p, struct step *step)
 static int parse_path(struct parser *p, const struct tt_json_path **ret)
 {
     int r;
-    struct tt_json_path *path = make(p, sizeof *path, &r);
+    struct tt_json_path *path = alloc_zeroed(p, sizeof *path, &r);
     if (path == NULL) {
         return r;
     }
@@ -255,7 +255,7 @@ static int parse_path(struct parser *p, const struct tt_json_path **ret)
         if (i == TT_JSON_PATH_STEPS_MAX) {
             return fail_here(p, "too many steps");
         }
-        struct step *step = make(p, sizeof *step, &r);
+        struct step *step = alloc_zeroed(p, sizeof *step, &r);
         r = step != NULL ? parse_step(p, step) : r;
         *end = step;
         end = step != NULL ? &step->next : end;
@@ -283,7 +283,7 @@ static int parse_constant(struct parser *p, struct operand *ret)
         }
         struct tt_str text = tt_str_head(p->rest, size);
         if (size == 0 ||
-            tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK) {
+            tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) != TT_OK) {
             return fail_here(p, "expected a path or a constant");
         }
         p->rest = tt_str_skip(p->rest, size);
@@ -309,7 +309,7 @@ static int parse_comparison(struct parser *p, struct filter *filter)
 {
     static const char *const words[] = {"==", "!=", "<=", ">=", "<", ">"};
     int r = parse_operand(p, &filter->left);
-    filter->kind = FILTER_THERE;
+    filter->kind = FILTER_EXISTS;
     for (size_t i = 0; r == TT_OK && i < sizeof words / sizeof words[0]; i++) {
         if (take(p, words[i])) {
             filter->kind = FILTER_COMPARE;
@@ -330,7 +330,7 @@ static int parse_term(struct parser *p, const struct filter **ret)
     if (peek(p) == '(') {
         return parse_filter(p, ret);
     }
-    struct filter *filter = make(p, sizeof *filter, &r);
+    struct filter *filter = alloc_zeroed(p, sizeof *filter, &r);
     if (filter == NULL) {
         return r;
     }
@@ -355,7 +355,7 @@ static int parse_chain(struct parser *p, enum filter_kind kind, const struct fil
     int r = is_or ? parse_chain(p, FILTER_AND, ret) : parse_term(p, ret);
     skip_space(p);
     while (r == TT_OK && take(p, is_or ? "||" : "&&")) {
-        struct filter *both = make(p, sizeof *both, &r);
+        struct filter *both = alloc_zeroed(p, sizeof *both, &r);
         if (both == NULL) {
             return r;
         }
@@ -400,7 +400,7 @@ int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct 
 bool tt_json_path_is_definite(const struct tt_json_path *path)
 {
     for (const struct step *step = path->first; step != NULL; step = step->next) {
-        if (step->is_deep || step->also != NULL ||
+        if (step->is_deep || step->next_selector != NULL ||
             (step->kind != STEP_NAME && step->kind != STEP_INDEX)) {
             return false;
         }
@@ -430,7 +430,7 @@ struct search {
 /* A growable, arena-allocated list. */
 struct list {
     struct tt_json_found found;
-    size_t room;
+    size_t capacity;
 };
 
 static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val *val);
@@ -445,18 +445,18 @@ static void add(struct search *s, struct list *list, yyjson_mut_val *val)
         return;
     }
     (*s->budget)--;
-    if (list->found.count == list->room) {
-        size_t room = list->room > 0 ? 2 * list->room : FOUND_FIRST;
-        yyjson_mut_val **items = tt_arena_alloc(s->arena, room * sizeof *items);
+    if (list->found.count == list->capacity) {
+        size_t capacity = list->capacity > 0 ? 2 * list->capacity : FOUND_FIRST;
+        yyjson_mut_val **items = tt_arena_alloc(s->arena, capacity * sizeof *items);
         if (items == NULL) {
             s->is_full = true;
             return;
         }
-        if (list->room > 0) {
-            memcpy(items, list->found.items, list->room * sizeof *items);
+        if (list->capacity > 0) {
+            memcpy(items, list->found.items, list->capacity * sizeof *items);
         }
         list->found.items = items;
-        list->room = room;
+        list->capacity = capacity;
     }
     list->found.items[list->found.count++] = val;
 }
@@ -475,13 +475,13 @@ static void add_children(struct search *s, struct list *list, yyjson_mut_val *va
     }
 }
 
-static void add_all_below(struct search *s, struct list *list, yyjson_mut_val *val, unsigned depth)
+static void add_descendants(struct search *s, struct list *list, yyjson_mut_val *val, unsigned depth)
 {
-    struct list children = {.room = 0};
+    struct list children = {.capacity = 0};
     add(s, list, val);
     add_children(s, &children, val);
     for (size_t i = 0; i < children.found.count && depth < TT_JSON_DEPTH_MAX; i++) {
-        add_all_below(s, list, children.found.items[i], depth + 1);
+        add_descendants(s, list, children.found.items[i], depth + 1);
     }
 }
 
@@ -551,17 +551,17 @@ static void take_step(struct search *s, struct list *list, yyjson_mut_val *val,
 static struct tt_json_found search_from(struct search *s, const struct tt_json_path *path,
                                         yyjson_mut_val *from)
 {
-    struct list now = {.room = 0};
+    struct list now = {.capacity = 0};
     add(s, &now, from);
     for (const struct step *step = path->first; step != NULL; step = step->next) {
-        struct list origins = {.room = 0};
+        struct list origins = {.capacity = 0};
         for (size_t i = 0; step->is_deep && i < now.found.count; i++) {
-            add_all_below(s, &origins, now.found.items[i], 0);
+            add_descendants(s, &origins, now.found.items[i], 0);
         }
         origins = step->is_deep ? origins : now;
-        now = (struct list){.room = 0};
+        now = (struct list){.capacity = 0};
         for (size_t i = 0; i < origins.found.count && !s->is_full; i++) {
-            for (const struct step *one = step; one != NULL; one = one->also) {
+            for (const struct step *one = step; one != NULL; one = one->next_selector) {
                 take_step(s, &now, origins.found.items[i], one);
             }
         }
@@ -634,7 +634,7 @@ static bool passes(struct search *s, const struct filter *filter, yyjson_mut_val
         return passes(s, filter->first, val) && passes(s, filter->second, val);
     case FILTER_NOT:
         return !passes(s, filter->first, val);
-    case FILTER_THERE:
+    case FILTER_EXISTS:
         return operand_value(s, &filter->left, val) != NULL;
     case FILTER_COMPARE:
         return compares(filter, operand_value(s, &filter->left, val),
@@ -683,7 +683,7 @@ static yyjson_mut_val *with_entry(yyjson_mut_doc *doc, yyjson_mut_val *of, const
 {
     size_t i, count;
     yyjson_mut_val *key, *item;
-    bool is_there = false;
+    bool is_present = false;
     yyjson_mut_val *out = step->kind == STEP_NAME ? yyjson_mut_obj(doc) : yyjson_mut_arr(doc);
     yyjson_mut_arr_foreach(of, i, count, item)
     {
@@ -694,14 +694,14 @@ static yyjson_mut_val *with_entry(yyjson_mut_doc *doc, yyjson_mut_val *of, const
     }
     yyjson_mut_obj_foreach(of, i, count, key, item)
     {
-        bool is_it = tt_str_eq(tt_json_mut_str_of(key), step->name);
-        is_there = is_there || is_it;
+        bool is_match = tt_str_eq(tt_json_mut_str_of(key), step->name);
+        is_present = is_present || is_match;
         if (!yyjson_mut_obj_add(out, tt_json_share(doc, key),
-                                is_it ? val : tt_json_share(doc, item))) {
+                                is_match ? val : tt_json_share(doc, item))) {
             return NULL;
         }
     }
-    if (step->kind == STEP_NAME && !is_there &&
+    if (step->kind == STEP_NAME && !is_present &&
         !yyjson_mut_obj_add(out, yyjson_mut_strncpy(doc, step->name.ptr, step->name.len), val)) {
         return NULL;
     }
@@ -711,7 +711,7 @@ static yyjson_mut_val *with_entry(yyjson_mut_doc *doc, yyjson_mut_val *of, const
 int tt_json_path_put(yyjson_mut_doc *doc, const struct tt_json_path *path, yyjson_mut_val *root,
                      yyjson_mut_val *val, yyjson_mut_val **ret_root, struct tt_err *err)
 {
-    yyjson_mut_val *on_way[TT_JSON_PATH_STEPS_MAX];
+    yyjson_mut_val *ancestors[TT_JSON_PATH_STEPS_MAX];
     const struct step *steps[TT_JSON_PATH_STEPS_MAX];
     size_t count = 0;
     yyjson_mut_val *at = root;
@@ -723,13 +723,13 @@ int tt_json_path_put(yyjson_mut_doc *doc, const struct tt_json_path *path, yyjso
             return TT_FAIL(err, TT_ECONFLICT, "the path does not match the structure of the value");
         }
         TT_ASSERT(count < TT_JSON_PATH_STEPS_MAX);
-        on_way[count] = at;
+        ancestors[count] = at;
         steps[count++] = step;
         at = child;
     }
     while (count > 0 && val != NULL) {
         count--;
-        val = with_entry(doc, on_way[count], steps[count], val);
+        val = with_entry(doc, ancestors[count], steps[count], val);
     }
     if (val == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the JSON exceeds the memory limit");

@@ -451,7 +451,7 @@ static bool members_match(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
 {
     yyjson_obj_iter members = yyjson_obj_iter_with(read); /* resumes after the last match */
     yyjson_mut_val *key, *item;
-    size_t i, count, round_count = 0;
+    size_t i, count, wrap_count = 0;
     if (is_exact && yyjson_obj_size(read) != yyjson_mut_obj_size(val)) {
         return false;
     }
@@ -460,8 +460,8 @@ static bool members_match(yyjson_mut_val *val, yyjson_val *read, bool is_exact)
         size_t before = members.idx;
         yyjson_val *other =
             yyjson_obj_iter_getn(&members, unsafe_yyjson_get_str(key), unsafe_yyjson_get_len(key));
-        round_count += members.idx <= before; /* wrapping for every member would be quadratic */
-        if (other == NULL || round_count > NAIVE_MEMBERS_MAX || !matches(item, other, is_exact)) {
+        wrap_count += members.idx <= before; /* wrapping for every member would be quadratic */
+        if (other == NULL || wrap_count > NAIVE_MEMBERS_MAX || !matches(item, other, is_exact)) {
             return false;
         }
     }

@@ -17,16 +17,16 @@ enum step_kind {
     STEP_SET,   /* consumes a character and continues with the next step */
     STEP_SPLIT, /* continues at both a and b */
     STEP_JUMP,  /* continues at a */
-    STEP_PLACE, /* continues with the next step if the assertion holds */
+    STEP_ASSERT, /* continues with the next step if the assertion holds */
     STEP_MATCH,
 };
 struct step {
     enum step_kind kind;      /* determines which members below are used */
     uint16_t a, b;            /* SPLIT, JUMP: target steps */
-    enum pattern_place place; /* ASSERT */
-    struct pattern_set set;   /* SET */
+    enum regex_assertion assertion; /* ASSERT */
+    struct regex_set set;   /* SET */
 };
-struct tt_pattern {
+struct tt_regex {
     struct step *steps; /* in the arena; starts at index 0 and ends with MATCH */
     uint32_t count;
     uint32_t visits;    /* tree nodes visited while compiling */
@@ -49,10 +49,10 @@ static uint32_t write_step(struct writer *w, enum step_kind kind)
     return w->count++;
 }
 
-static void write_node(struct writer *w, const struct pattern_node *node);
+static void write_node(struct writer *w, const struct regex_node *node);
 
 /* Emits a program that matches `node` zero or one times. */
-static void write_optional(struct writer *w, const struct pattern_node *node)
+static void write_optional(struct writer *w, const struct regex_node *node)
 {
     uint32_t split = write_step(w, STEP_SPLIT);
     write_node(w, node);
@@ -60,7 +60,7 @@ static void write_optional(struct writer *w, const struct pattern_node *node)
     w->steps[split].b = (uint16_t)w->count;
 }
 
-static void write_endless(struct writer *w, const struct pattern_node *node)
+static void write_star(struct writer *w, const struct regex_node *node)
 {
     uint32_t split = write_step(w, STEP_SPLIT);
     write_node(w, node);
@@ -70,20 +70,20 @@ static void write_endless(struct writer *w, const struct pattern_node *node)
     w->steps[split].b = (uint16_t)w->count;
 }
 
-static void write_repeat(struct writer *w, const struct pattern_node *node)
+static void write_repeat(struct writer *w, const struct regex_node *node)
 {
     for (int i = 0; i < node->min && !w->is_full; i++) {
         write_node(w, node->left);
     }
-    if (node->max == PATTERN_ENDLESS) {
-        write_endless(w, node->left);
+    if (node->max == REGEX_UNBOUNDED) {
+        write_star(w, node->left);
     }
     for (int i = node->min; i < node->max && !w->is_full; i++) {
         write_optional(w, node->left);
     }
 }
 
-static void write_either(struct writer *w, const struct pattern_node *node)
+static void write_alternation(struct writer *w, const struct regex_node *node)
 {
     uint32_t split = write_step(w, STEP_SPLIT);
     write_node(w, node->left);
@@ -95,42 +95,42 @@ static void write_either(struct writer *w, const struct pattern_node *node)
 }
 
 /* The recursion is bounded by the tree depth, which the parser limits. */
-static void write_node(struct writer *w, const struct pattern_node *node)
+static void write_node(struct writer *w, const struct regex_node *node)
 {
     w->is_full |= ++w->visits > VISITS_MAX;
     if (w->is_full) {
         return;
     }
     switch (node->kind) {
-    case PATTERN_EMPTY:
+    case REGEX_EMPTY:
         break;
-    case PATTERN_SET:
+    case REGEX_SET:
         w->steps[write_step(w, STEP_SET)].set = node->set;
         break;
-    case PATTERN_PLACE:
-        w->steps[write_step(w, STEP_PLACE)].place = node->place;
+    case REGEX_ASSERT:
+        w->steps[write_step(w, STEP_ASSERT)].assertion = node->assertion;
         break;
-    case PATTERN_THEN:
+    case REGEX_CONCAT:
         write_node(w, node->left);
         write_node(w, node->right);
         break;
-    case PATTERN_EITHER:
-        write_either(w, node);
+    case REGEX_ALTERNATE:
+        write_alternation(w, node);
         break;
-    case PATTERN_REPEAT:
+    case REGEX_REPEAT:
         write_repeat(w, node);
         break;
     }
 }
 
-int tt_pattern_new(struct tt_arena *arena, struct tt_str text, struct tt_pattern **ret_pattern,
+int tt_regex_new(struct tt_arena *arena, struct tt_str text, struct tt_regex **ret_pattern,
                    struct tt_err *err)
 {
-    const struct pattern_node *root = NULL;
+    const struct regex_node *root = NULL;
     if (text.len > TEXT_SIZE_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pattern exceeds %d bytes", TEXT_SIZE_MAX);
     }
-    int r = pattern_parse(arena, text, &root, err);
+    int r = regex_parse(arena, text, &root, err);
     if (r != TT_OK) {
         return r;
     }
@@ -138,7 +138,7 @@ int tt_pattern_new(struct tt_arena *arena, struct tt_str text, struct tt_pattern
     struct writer w = {.steps = steps};
     write_node(&w, root);
     (void)write_step(&w, STEP_MATCH); /* is_full reports failure */
-    struct tt_pattern *pattern =
+    struct tt_regex *pattern =
         w.is_full ? NULL : tt_arena_alloc(arena, sizeof *pattern + w.count * sizeof *steps);
     if (pattern == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pattern expands beyond the size limit: reduce its repetition counts");
@@ -151,7 +151,7 @@ int tt_pattern_new(struct tt_arena *arena, struct tt_str text, struct tt_pattern
     return TT_OK;
 }
 
-uint64_t tt_pattern_work(const struct tt_pattern *pattern)
+uint64_t tt_regex_cost(const struct tt_regex *pattern)
 {
     return pattern->visits / 8;
 }
@@ -159,28 +159,28 @@ uint64_t tt_pattern_work(const struct tt_pattern *pattern)
 /* ---- matching ---- */
 
 /* A sparse set of active steps; `at` maps a step to its index in `members`. */
-struct crowd {
+struct sparse_set {
     uint16_t *members;
     uint16_t *at;      /* by step; valid only if `members` agrees */
     uint32_t count;
 };
 struct match {
-    const struct tt_pattern *pattern; /* borrowed */
-    int32_t before, behind;           /* characters around the position, or NO_CHARACTER */
+    const struct tt_regex *pattern; /* borrowed */
+    int32_t before, after;           /* characters around the position, or NO_CHARACTER */
     uint64_t work;                    /* remaining budget */
     bool is_found;                    /* STEP_MATCH was reached */
 };
 
-static bool crowd_has(const struct crowd *crowd, uint32_t step)
+static bool sparse_has(const struct sparse_set *set, uint32_t step)
 {
-    return crowd->at[step] < crowd->count && crowd->members[crowd->at[step]] == step;
+    return set->at[step] < set->count && set->members[set->at[step]] == step;
 }
 
-static void crowd_add(struct crowd *crowd, uint32_t step)
+static void sparse_add(struct sparse_set *set, uint32_t step)
 {
-    if (!crowd_has(crowd, step)) {
-        crowd->at[step] = (uint16_t)crowd->count;
-        crowd->members[crowd->count++] = (uint16_t)step;
+    if (!sparse_has(set, step)) {
+        set->at[step] = (uint16_t)set->count;
+        set->members[set->count++] = (uint16_t)step;
     }
 }
 
@@ -189,26 +189,26 @@ static bool is_word(int32_t c)
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
 }
 
-static bool is_place(const struct match *match, enum pattern_place place)
+static bool assertion_holds(const struct match *match, enum regex_assertion assertion)
 {
-    switch (place) {
-    case PATTERN_TEXT_BEGIN:
+    switch (assertion) {
+    case REGEX_TEXT_BEGIN:
         return match->before == NO_CHARACTER;
-    case PATTERN_TEXT_END:
-        return match->behind == NO_CHARACTER;
-    case PATTERN_LINE_BEGIN:
+    case REGEX_TEXT_END:
+        return match->after == NO_CHARACTER;
+    case REGEX_LINE_BEGIN:
         return match->before == NO_CHARACTER || match->before == '\n';
-    case PATTERN_LINE_END:
-        return match->behind == NO_CHARACTER || match->behind == '\n';
-    case PATTERN_WORD_EDGE:
-        return is_word(match->before) != is_word(match->behind);
-    case PATTERN_WORD_INSIDE:
-        return is_word(match->before) == is_word(match->behind);
+    case REGEX_LINE_END:
+        return match->after == NO_CHARACTER || match->after == '\n';
+    case REGEX_WORD_BOUNDARY:
+        return is_word(match->before) != is_word(match->after);
+    case REGEX_NO_WORD_BOUNDARY:
+        return is_word(match->before) == is_word(match->after);
     }
     return false;
 }
 
-static bool set_has(const struct pattern_set *set, uint32_t c)
+static bool set_has(const struct regex_set *set, uint32_t c)
 {
     for (uint32_t i = 0; i < set->count; i++) {
         if (c >= set->ranges[i].first && c <= set->ranges[i].last) {
@@ -219,25 +219,25 @@ static bool set_has(const struct pattern_set *set, uint32_t c)
 }
 
 /* Computes the epsilon closure of `set`, which grows during the iteration. */
-static void spread(struct match *match, struct crowd *crowd)
+static void add_closure(struct match *match, struct sparse_set *set)
 {
-    for (uint32_t i = 0; i < crowd->count && match->work > 0; i++, match->work--) {
-        uint32_t at = crowd->members[i];
+    for (uint32_t i = 0; i < set->count && match->work > 0; i++, match->work--) {
+        uint32_t at = set->members[i];
         const struct step *step = &match->pattern->steps[at];
         if (step->kind == STEP_SPLIT || step->kind == STEP_JUMP) {
-            crowd_add(crowd, step->a);
+            sparse_add(set, step->a);
         }
         if (step->kind == STEP_SPLIT) {
-            crowd_add(crowd, step->b);
+            sparse_add(set, step->b);
         }
-        if (step->kind == STEP_PLACE && is_place(match, step->place)) {
-            crowd_add(crowd, at + 1);
+        if (step->kind == STEP_ASSERT && assertion_holds(match, step->assertion)) {
+            sparse_add(set, at + 1);
         }
         match->is_found |= step->kind == STEP_MATCH;
     }
 }
 
-static void take(struct match *match, const struct crowd *from, struct crowd *to)
+static void consume_character(struct match *match, const struct sparse_set *from, struct sparse_set *to)
 {
     to->count = 0;
     for (uint32_t i = 0; i < from->count && match->work > 0; i++) {
@@ -246,8 +246,8 @@ static void take(struct match *match, const struct crowd *from, struct crowd *to
             continue;
         }
         match->work -= match->work > step->set.count ? step->set.count : match->work;
-        if (set_has(&step->set, (uint32_t)match->behind)) {
-            crowd_add(to, from->members[i] + 1u);
+        if (set_has(&step->set, (uint32_t)match->after)) {
+            sparse_add(to, from->members[i] + 1u);
         }
     }
 }
@@ -267,27 +267,27 @@ static int32_t next_character(struct tt_str text, size_t *at)
     return (int32_t)c;
 }
 
-bool tt_pattern_matches(const struct tt_pattern *pattern, struct tt_str text, uint64_t *work)
+bool tt_regex_matches(const struct tt_regex *pattern, struct tt_str text, uint64_t *work)
 {
     uint32_t count = pattern->count;
-    TT_AUTO_FREE uint16_t *room = tt_xcalloc((size_t)4 * count, sizeof *room);
-    struct crowd here = {room, room + count, 0};
-    struct crowd next = {room + (size_t)2 * count, room + (size_t)3 * count, 0};
+    TT_AUTO_FREE uint16_t *storage = tt_xcalloc((size_t)4 * count, sizeof *storage);
+    struct sparse_set here = {storage, storage + count, 0};
+    struct sparse_set next = {storage + (size_t)2 * count, storage + (size_t)3 * count, 0};
     size_t at = 0;
     struct match match = {.pattern = pattern, .before = NO_CHARACTER, .work = *work};
-    match.behind = next_character(text, &at);
+    match.after = next_character(text, &at);
     while (match.work > 0) {
-        crowd_add(&here, 0); /* a match may begin anywhere */
-        spread(&match, &here);
-        if (match.is_found || match.behind == NO_CHARACTER) {
+        sparse_add(&here, 0); /* a match may begin anywhere */
+        add_closure(&match, &here);
+        if (match.is_found || match.after == NO_CHARACTER) {
             break;
         }
-        take(&match, &here, &next);
-        struct crowd other = here;
+        consume_character(&match, &here, &next);
+        struct sparse_set other = here;
         here = next;
         next = other;
-        match.before = match.behind;
-        match.behind = next_character(text, &at);
+        match.before = match.after;
+        match.after = next_character(text, &at);
     }
     *work = match.work;
     return match.is_found;

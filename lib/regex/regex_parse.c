@@ -13,7 +13,7 @@
 enum { DEPTH_MAX = 64, RANGES_MAX = 256, CODE_POINT_MAX = 0x10ffff };
 
 struct flags {
-    bool any_case, dot_all, by_line; /* i, s, m */
+    bool ignore_case, dot_all, multi_line; /* i, s, m */
 };
 struct reader {
     struct tt_arena *arena; /* borrowed; holds the tree */
@@ -24,38 +24,38 @@ struct reader {
 };
 /* A set under construction. */
 struct ranges {
-    struct pattern_range items[RANGES_MAX];
+    struct regex_range items[RANGES_MAX];
     uint32_t count;                         /* above RANGES_MAX: the set overflowed */
 };
 
-static int read_either(struct reader *r, const struct pattern_node **ret);
+static int read_alternation(struct reader *r, const struct regex_node **ret);
 
-static int refuse(struct reader *r, const char *why)
+static int reject(struct reader *r, const char *reason)
 {
-    return TT_FAIL(r->err, TT_EINVALID, "%s, before \"%.*s\"", why,
+    return TT_FAIL(r->err, TT_EINVALID, "%s, before \"%.*s\"", reason,
                    TT_STR_ARG(tt_str_head(r->rest, 16)));
 }
 
-static struct pattern_node *node_new(struct reader *r, enum pattern_kind kind)
+static struct regex_node *node_new(struct reader *r, enum regex_kind kind)
 {
-    struct pattern_node *node = tt_arena_alloc(r->arena, sizeof *node);
+    struct regex_node *node = tt_arena_alloc(r->arena, sizeof *node);
     if (node != NULL) {
-        *node = (struct pattern_node){.kind = kind};
+        *node = (struct regex_node){.kind = kind};
     }
     return node;
 }
 
-static int full(struct reader *r)
+static int fail_memory(struct reader *r)
 {
     return TT_FAIL(r->err, TT_ETOOLARGE, "the pattern exceeds the memory limit");
 }
 
-static int join(struct reader *r, enum pattern_kind kind, const struct pattern_node *left,
-                const struct pattern_node *right, const struct pattern_node **ret)
+static int join(struct reader *r, enum regex_kind kind, const struct regex_node *left,
+                const struct regex_node *right, const struct regex_node **ret)
 {
-    struct pattern_node *node = node_new(r, kind);
+    struct regex_node *node = node_new(r, kind);
     if (node == NULL) {
-        return full(r);
+        return fail_memory(r);
     }
     node->left = left;
     node->right = right;
@@ -65,11 +65,11 @@ static int join(struct reader *r, enum pattern_kind kind, const struct pattern_n
 
 static bool take(struct reader *r, const char *text)
 {
-    struct tt_str wanted = tt_str_c(text);
-    if (!tt_str_starts(r->rest, wanted)) {
+    struct tt_str expected = tt_str_c(text);
+    if (!tt_str_starts(r->rest, expected)) {
         return false;
     }
-    r->rest = tt_str_skip(r->rest, wanted.len);
+    r->rest = tt_str_skip(r->rest, expected.len);
     return true;
 }
 
@@ -92,14 +92,14 @@ static uint32_t take_character(struct reader *r)
 static void add(struct ranges *set, uint32_t first, uint32_t last)
 {
     if (set->count < RANGES_MAX) {
-        set->items[set->count] = (struct pattern_range){first, last};
+        set->items[set->count] = (struct regex_range){first, last};
     }
     set->count++;
 }
 
 /* Adds the intersection of `range` and `letters`, shifted by `by`. */
-static void add_moved(struct ranges *set, const struct pattern_range *range,
-                      const struct pattern_range *letters, int by)
+static void add_shifted(struct ranges *set, const struct regex_range *range,
+                      const struct regex_range *letters, int by)
 {
     uint32_t first = range->first > letters->first ? range->first : letters->first;
     uint32_t last = range->last < letters->last ? range->last : letters->last;
@@ -110,32 +110,32 @@ static void add_moved(struct ranges *set, const struct pattern_range *range,
 
 static void add_other_case(struct ranges *set)
 {
-    static const struct pattern_range lower = {'a', 'z'}, upper = {'A', 'Z'};
+    static const struct regex_range lower = {'a', 'z'}, upper = {'A', 'Z'};
     uint32_t count = set->count < RANGES_MAX ? set->count : RANGES_MAX;
     for (uint32_t i = 0; i < count; i++) {
-        const struct pattern_range range = set->items[i];
-        add_moved(set, &range, &lower, 'A' - 'a');
-        add_moved(set, &range, &upper, 'a' - 'A');
+        const struct regex_range range = set->items[i];
+        add_shifted(set, &range, &lower, 'A' - 'a');
+        add_shifted(set, &range, &upper, 'a' - 'A');
     }
 }
 
 static int finish_set(struct reader *r, struct ranges *set, bool is_negated,
-                      const struct pattern_node **ret)
+                      const struct regex_node **ret)
 {
-    if (r->flags.any_case) {
+    if (r->flags.ignore_case) {
         add_other_case(set);
     }
     if (set->count > RANGES_MAX) {
-        return refuse(r, "too many ranges in a character class");
+        return reject(r, "too many ranges in a character class");
     }
-    struct pattern_node *node = node_new(r, PATTERN_SET);
-    struct pattern_range *ranges =
-        tt_arena_alloc(r->arena, (set->count + 1) * sizeof(struct pattern_range));
+    struct regex_node *node = node_new(r, REGEX_SET);
+    struct regex_range *ranges =
+        tt_arena_alloc(r->arena, (set->count + 1) * sizeof(struct regex_range));
     if (node == NULL || ranges == NULL) {
-        return full(r);
+        return fail_memory(r);
     }
     memcpy(ranges, set->items, set->count * sizeof *ranges);
-    node->set = (struct pattern_set){ranges, set->count, is_negated};
+    node->set = (struct regex_set){ranges, set->count, is_negated};
     *ret = node;
     return TT_OK;
 }
@@ -146,26 +146,26 @@ static bool add_class(struct ranges *set, uint32_t c)
     static const struct {
         char name;                   /* lower case; the upper-case letter negates it */
         unsigned count;
-        struct pattern_range all[4]; /* ascending */
+        struct regex_range all[4]; /* ascending */
     } classes[] = {
         {'d', 1, {{'0', '9'}}},
         {'w', 4, {{'0', '9'}, {'A', 'Z'}, {'_', '_'}, {'a', 'z'}}},
         {'s', 3, {{'\t', '\n'}, {'\f', '\r'}, {' ', ' '}}},
     };
     for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
-        bool is_opposite = c == (uint32_t)(classes[i].name - 'a' + 'A');
+        bool is_negated = c == (uint32_t)(classes[i].name - 'a' + 'A');
         uint32_t from = 0;
-        for (unsigned k = 0; k < classes[i].count && (is_opposite || c == (uint8_t)classes[i].name);
+        for (unsigned k = 0; k < classes[i].count && (is_negated || c == (uint8_t)classes[i].name);
              k++) {
-            const struct pattern_range *range = &classes[i].all[k];
-            add(set, is_opposite ? from : range->first,
-                is_opposite ? range->first - 1 : range->last);
+            const struct regex_range *range = &classes[i].all[k];
+            add(set, is_negated ? from : range->first,
+                is_negated ? range->first - 1 : range->last);
             from = range->last + 1;
         }
-        if (is_opposite) {
+        if (is_negated) {
             add(set, from, CODE_POINT_MAX);
         }
-        if (is_opposite || c == (uint8_t)classes[i].name) {
+        if (is_negated || c == (uint8_t)classes[i].name) {
             return true;
         }
     }
@@ -191,13 +191,13 @@ static int read_hex(struct reader *r, uint32_t *ret)
     }
     bool ok = is_long ? digits > 0 && take(r, "}") : digits == 2;
     *ret = value;
-    return ok && value <= CODE_POINT_MAX ? TT_OK : refuse(r, "invalid escape sequence");
+    return ok && value <= CODE_POINT_MAX ? TT_OK : reject(r, "invalid escape sequence");
 }
 
 /* Parses the escaped character after a backslash. */
 static int read_escape(struct reader *r, uint32_t *ret)
 {
-    static const char names[] = "tnrfva", meant[] = "\t\n\r\f\v\a";
+    static const char names[] = "tnrfva", values[] = "\t\n\r\f\v\a";
     uint32_t c = take_character(r);
     if (c == 'x') {
         return read_hex(r, ret);
@@ -205,9 +205,9 @@ static int read_escape(struct reader *r, uint32_t *ret)
     const char *at = c < 0x80 && c != 0 ? strchr(names, (int)c) : NULL;
     bool is_letter = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
     if (c >= 0x80 || (is_letter && at == NULL)) {
-        return refuse(r, "unsupported escape sequence");
+        return reject(r, "unsupported escape sequence");
     }
-    *ret = at != NULL ? (uint32_t)meant[at - names] : c;
+    *ret = at != NULL ? (uint32_t)values[at - names] : c;
     return TT_OK;
 }
 
@@ -215,7 +215,7 @@ static bool add_named(struct reader *r, struct ranges *set)
 {
     static const struct {
         const char *name;
-        struct pattern_range all[4]; /* terminated by {0, 0} */
+        struct regex_range all[4]; /* terminated by {0, 0} */
     } classes[] = {
         {"[:alnum:]", {{'0', '9'}, {'A', 'Z'}, {'a', 'z'}}},
         {"[:alpha:]", {{'A', 'Z'}, {'a', 'z'}}},
@@ -246,10 +246,10 @@ static bool add_named(struct reader *r, struct ranges *set)
 static int read_member(struct reader *r, uint32_t *ret)
 {
     if (r->rest.len == 0) {
-        return refuse(r, "missing closing ]");
+        return reject(r, "missing closing ]");
     }
     if (take(r, "\\")) {
-        return r->rest.len > 0 ? read_escape(r, ret) : refuse(r, "trailing backslash");
+        return r->rest.len > 0 ? read_escape(r, ret) : reject(r, "trailing backslash");
     }
     *ret = take_character(r);
     return TT_OK;
@@ -260,7 +260,7 @@ static int read_part(struct reader *r, struct ranges *set)
 {
     uint32_t first = 0;
     if (tt_str_starts(r->rest, TT_STR("[:"))) {
-        return add_named(r, set) ? TT_OK : refuse(r, "invalid character class");
+        return add_named(r, set) ? TT_OK : reject(r, "invalid character class");
     }
     if (r->rest.len > 1 && r->rest.ptr[0] == '\\' && add_class(set, (uint8_t)r->rest.ptr[1])) {
         r->rest = tt_str_skip(r->rest, 2);
@@ -273,13 +273,13 @@ static int read_part(struct reader *r, struct ranges *set)
         code = read_member(r, &last);
     }
     if (code == TT_OK && last < first) {
-        return refuse(r, "invalid character class range");
+        return reject(r, "invalid character class range");
     }
     add(set, first, last);
     return code;
 }
 
-static int read_set(struct reader *r, const struct pattern_node **ret)
+static int read_set(struct reader *r, const struct regex_node **ret)
 {
     struct ranges set = {.count = 0};
     bool is_negated = take(r, "^");
@@ -292,35 +292,35 @@ static int read_set(struct reader *r, const struct pattern_node **ret)
 
 /* ---- atoms ---- */
 
-static int place(struct reader *r, enum pattern_place where, const struct pattern_node **ret)
+static int new_assertion(struct reader *r, enum regex_assertion assertion, const struct regex_node **ret)
 {
-    struct pattern_node *node = node_new(r, PATTERN_PLACE);
+    struct regex_node *node = node_new(r, REGEX_ASSERT);
     if (node == NULL) {
-        return full(r);
+        return fail_memory(r);
     }
-    node->place = where;
+    node->assertion = assertion;
     *ret = node;
     return TT_OK;
 }
 
-static int read_escaped(struct reader *r, const struct pattern_node **ret)
+static int read_escaped(struct reader *r, const struct regex_node **ret)
 {
     static const struct {
         const char *name;         /* follows the backslash */
-        enum pattern_place where;
-    } places[] = {{"A", PATTERN_TEXT_BEGIN},
-                  {"z", PATTERN_TEXT_END},
-                  {"b", PATTERN_WORD_EDGE},
-                  {"B", PATTERN_WORD_INSIDE}};
+        enum regex_assertion assertion;
+    } assertions[] = {{"A", REGEX_TEXT_BEGIN},
+                  {"z", REGEX_TEXT_END},
+                  {"b", REGEX_WORD_BOUNDARY},
+                  {"B", REGEX_NO_WORD_BOUNDARY}};
     struct ranges set = {.count = 0};
     uint32_t c = 0;
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
-        if (take(r, places[i].name)) {
-            return place(r, places[i].where, ret);
+    for (size_t i = 0; i < sizeof assertions / sizeof assertions[0]; i++) {
+        if (take(r, assertions[i].name)) {
+            return new_assertion(r, assertions[i].assertion, ret);
         }
     }
     if (r->rest.len == 0) {
-        return refuse(r, "trailing backslash");
+        return reject(r, "trailing backslash");
     }
     if (add_class(&set, (uint8_t)r->rest.ptr[0])) {
         r->rest = tt_str_skip(r->rest, 1);
@@ -348,24 +348,24 @@ static int read_flags(struct reader *r, bool *ret_is_group)
             on = false;
             break;
         case 'i':
-            r->flags.any_case = on;
+            r->flags.ignore_case = on;
             break;
         case 's':
             r->flags.dot_all = on;
             break;
         case 'm':
-            r->flags.by_line = on;
+            r->flags.multi_line = on;
             break;
         case 'U': /* ungreedy; does not change what matches */
             break;
         default:
-            return refuse(r, "invalid or unsupported Perl syntax");
+            return reject(r, "invalid or unsupported Perl syntax");
         }
     }
-    return refuse(r, "missing closing )");
+    return reject(r, "missing closing )");
 }
 
-static int read_group(struct reader *r, const struct pattern_node **ret)
+static int read_group(struct reader *r, const struct regex_node **ret)
 {
     struct flags outer = r->flags;
     bool is_group = true;
@@ -373,26 +373,26 @@ static int read_group(struct reader *r, const struct pattern_node **ret)
     if (take(r, "?P<") || take(r, "?<")) {
         ptrdiff_t end = tt_str_find(r->rest, '>');
         if (end <= 0 || r->rest.ptr[0] == '=' || r->rest.ptr[0] == '!') {
-            return refuse(r, "invalid or unsupported Perl syntax");
+            return reject(r, "invalid or unsupported Perl syntax");
         }
         r->rest = tt_str_skip(r->rest, (size_t)end + 1);
     } else if (take(r, "?")) {
         code = read_flags(r, &is_group);
     }
     if (code == TT_OK && !is_group) {
-        *ret = node_new(r, PATTERN_EMPTY);
-        return *ret != NULL ? TT_OK : full(r);
+        *ret = node_new(r, REGEX_EMPTY);
+        return *ret != NULL ? TT_OK : fail_memory(r);
     }
     if (code == TT_OK && ++r->depth > DEPTH_MAX) {
-        return refuse(r, "groups nest too deeply");
+        return reject(r, "groups nest too deeply");
     }
-    code = code == TT_OK ? read_either(r, ret) : code;
+    code = code == TT_OK ? read_alternation(r, ret) : code;
     r->depth--;
     r->flags = outer;
-    return code != TT_OK || take(r, ")") ? code : refuse(r, "missing closing )");
+    return code != TT_OK || take(r, ")") ? code : reject(r, "missing closing )");
 }
 
-static int read_atom(struct reader *r, const struct pattern_node **ret)
+static int read_atom(struct reader *r, const struct regex_node **ret)
 {
     struct ranges set = {.count = 0};
     if (take(r, "(")) {
@@ -405,10 +405,10 @@ static int read_atom(struct reader *r, const struct pattern_node **ret)
         return read_escaped(r, ret);
     }
     if (take(r, "^")) {
-        return place(r, r->flags.by_line ? PATTERN_LINE_BEGIN : PATTERN_TEXT_BEGIN, ret);
+        return new_assertion(r, r->flags.multi_line ? REGEX_LINE_BEGIN : REGEX_TEXT_BEGIN, ret);
     }
     if (take(r, "$")) {
-        return place(r, r->flags.by_line ? PATTERN_LINE_END : PATTERN_TEXT_END, ret);
+        return new_assertion(r, r->flags.multi_line ? REGEX_LINE_END : REGEX_TEXT_END, ret);
     }
     if (take(r, ".")) {
         if (!r->flags.dot_all) {
@@ -417,7 +417,7 @@ static int read_atom(struct reader *r, const struct pattern_node **ret)
         return finish_set(r, &set, true, ret);
     }
     if (strchr("*+?", r->rest.ptr[0]) != NULL && r->rest.ptr[0] != '\0') {
-        return refuse(r, "missing argument to repetition operator");
+        return reject(r, "missing argument to repetition operator");
     }
     uint32_t c = take_character(r);
     add(&set, c, c);
@@ -431,7 +431,7 @@ static bool read_number(struct tt_str *text, int *ret)
     int value = 0;
     size_t digits = 0;
     while (digits < text->len && text->ptr[digits] >= '0' && text->ptr[digits] <= '9') {
-        value = value > PATTERN_REPEAT_MAX ? value : value * 10 + (text->ptr[digits] - '0');
+        value = value > REGEX_REPEAT_MAX ? value : value * 10 + (text->ptr[digits] - '0');
         digits++;
     }
     *text = tt_str_skip(*text, digits);
@@ -450,7 +450,7 @@ static bool read_count(struct reader *r, int *min, int *max)
     *max = *min;
     if (text.len > 0 && text.ptr[0] == ',') {
         text = tt_str_skip(text, 1);
-        *max = read_number(&text, max) ? *max : PATTERN_ENDLESS;
+        *max = read_number(&text, max) ? *max : REGEX_UNBOUNDED;
     }
     if (text.len == 0 || text.ptr[0] != '}') {
         return false;
@@ -459,10 +459,10 @@ static bool read_count(struct reader *r, int *min, int *max)
     return true;
 }
 
-static int read_repeat(struct reader *r, const struct pattern_node **ret)
+static int read_repeat(struct reader *r, const struct regex_node **ret)
 {
     int code = read_atom(r, ret);
-    int min = 0, max = PATTERN_ENDLESS;
+    int min = 0, max = REGEX_UNBOUNDED;
     if (code != TT_OK || r->rest.len == 0) {
         return code;
     }
@@ -475,15 +475,15 @@ static int read_repeat(struct reader *r, const struct pattern_node **ret)
     }
     (void)take(r, "?"); /* lazy; does not change what matches */
     if (r->rest.len > 0 && strchr("*+?", r->rest.ptr[0]) != NULL) {
-        return refuse(r, "invalid nested repetition operator");
+        return reject(r, "invalid nested repetition operator");
     }
-    if (min > PATTERN_REPEAT_MAX || max > PATTERN_REPEAT_MAX ||
-        (max != PATTERN_ENDLESS && max < min)) {
-        return refuse(r, "invalid repeat count");
+    if (min > REGEX_REPEAT_MAX || max > REGEX_REPEAT_MAX ||
+        (max != REGEX_UNBOUNDED && max < min)) {
+        return reject(r, "invalid repeat count");
     }
-    struct pattern_node *node = node_new(r, PATTERN_REPEAT);
+    struct regex_node *node = node_new(r, REGEX_REPEAT);
     if (node == NULL) {
-        return full(r);
+        return fail_memory(r);
     }
     node->left = *ret;
     node->min = min;
@@ -498,10 +498,10 @@ static bool is_end(const struct reader *r)
 }
 
 /* Parses a concatenation into a balanced tree, so that long sequences do not make the tree deep. */
-static int read_then(struct reader *r, const struct pattern_node **ret)
+static int read_concat(struct reader *r, const struct regex_node **ret)
 {
-    const struct pattern_node *levels[32] = {NULL}; /* [i]: a subtree of 2^i parts, or NULL */
-    const struct pattern_node *part = NULL;
+    const struct regex_node *levels[32] = {NULL}; /* [i]: a subtree of 2^i parts, or NULL */
+    const struct regex_node *part = NULL;
     int code = TT_OK;
     while (code == TT_OK && !is_end(r)) {
         code = read_repeat(r, &part);
@@ -510,34 +510,34 @@ static int read_then(struct reader *r, const struct pattern_node **ret)
                 levels[i] = part;
                 break;
             }
-            code = join(r, PATTERN_THEN, levels[i], part, &part);
+            code = join(r, REGEX_CONCAT, levels[i], part, &part);
             levels[i] = NULL;
         }
     }
-    *ret = node_new(r, PATTERN_EMPTY);
+    *ret = node_new(r, REGEX_EMPTY);
     for (unsigned i = 0; code == TT_OK && i < 32; i++) {
         if (levels[i] != NULL) {
-            code = join(r, PATTERN_THEN, levels[i], *ret, ret);
+            code = join(r, REGEX_CONCAT, levels[i], *ret, ret);
         }
     }
-    return code == TT_OK && *ret == NULL ? full(r) : code;
+    return code == TT_OK && *ret == NULL ? fail_memory(r) : code;
 }
 
-static int read_either(struct reader *r, const struct pattern_node **ret)
+static int read_alternation(struct reader *r, const struct regex_node **ret)
 {
-    const struct pattern_node *other = NULL;
-    int code = read_then(r, ret);
+    const struct regex_node *other = NULL;
+    int code = read_concat(r, ret);
     for (unsigned count = 0; code == TT_OK && take(r, "|"); count++) {
-        code = count < RANGES_MAX ? read_then(r, &other) : refuse(r, "too many alternatives");
-        code = code == TT_OK ? join(r, PATTERN_EITHER, *ret, other, ret) : code;
+        code = count < RANGES_MAX ? read_concat(r, &other) : reject(r, "too many alternatives");
+        code = code == TT_OK ? join(r, REGEX_ALTERNATE, *ret, other, ret) : code;
     }
     return code;
 }
 
-int pattern_parse(struct tt_arena *arena, struct tt_str text, const struct pattern_node **ret_root,
+int regex_parse(struct tt_arena *arena, struct tt_str text, const struct regex_node **ret_root,
                   struct tt_err *err)
 {
     struct reader r = {.arena = arena, .rest = text, .err = err};
-    int code = read_either(&r, ret_root);
-    return code == TT_OK && r.rest.len > 0 ? refuse(&r, "unexpected )") : code;
+    int code = read_alternation(&r, ret_root);
+    return code == TT_OK && r.rest.len > 0 ? reject(&r, "unexpected )") : code;
 }

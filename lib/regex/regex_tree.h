@@ -9,40 +9,40 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-enum pattern_kind {
-    PATTERN_EMPTY,  /* matches the empty string */
-    PATTERN_SET,    /* one character of a set */
-    PATTERN_THEN,   /* left, then right */
-    PATTERN_EITHER, /* left or right */
-    PATTERN_REPEAT, /* left, min to max times */
-    PATTERN_PLACE,  /* a zero-width assertion */
+enum regex_kind {
+    REGEX_EMPTY,  /* matches the empty string */
+    REGEX_SET,    /* one character of a set */
+    REGEX_CONCAT,   /* left, then right */
+    REGEX_ALTERNATE, /* left or right */
+    REGEX_REPEAT, /* left, min to max times */
+    REGEX_ASSERT,  /* a zero-width assertion */
 };
-enum pattern_place {
-    PATTERN_TEXT_BEGIN,
-    PATTERN_TEXT_END,
-    PATTERN_LINE_BEGIN,
-    PATTERN_LINE_END,
-    PATTERN_WORD_EDGE,
-    PATTERN_WORD_INSIDE,
+enum regex_assertion {
+    REGEX_TEXT_BEGIN,
+    REGEX_TEXT_END,
+    REGEX_LINE_BEGIN,
+    REGEX_LINE_END,
+    REGEX_WORD_BOUNDARY,
+    REGEX_NO_WORD_BOUNDARY,
 };
-enum { PATTERN_REPEAT_MAX = 1000, PATTERN_ENDLESS = -1 };
+enum { REGEX_REPEAT_MAX = 1000, REGEX_UNBOUNDED = -1 };
 
-struct pattern_range {
+struct regex_range {
     uint32_t first, last; /* code points, inclusive */
 };
-struct pattern_set {
-    const struct pattern_range *ranges; /* in any order */
+struct regex_set {
+    const struct regex_range *ranges; /* in any order */
     uint32_t count;
     bool is_negated;                    /* matches all characters except these */
 };
-struct pattern_node {
-    enum pattern_kind kind;                  /* determines which members below are used */
-    const struct pattern_node *left, *right; /* children */
-    struct pattern_set set;                  /* SET */
+struct regex_node {
+    enum regex_kind kind;                  /* determines which members below are used */
+    const struct regex_node *left, *right; /* children */
+    struct regex_set set;                  /* SET */
     int min, max;                            /* REPEAT; max may be REGEX_UNBOUNDED */
-    enum pattern_place place;                /* ASSERT */
+    enum regex_assertion assertion;                /* ASSERT */
 };
-int pattern_parse(struct tt_arena *arena, struct tt_str text, const struct pattern_node **ret_root,
+int regex_parse(struct tt_arena *arena, struct tt_str text, const struct regex_node **ret_root,
                   struct tt_err *err) TT_MUST_USE;
 
 #endif

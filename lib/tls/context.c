@@ -65,7 +65,7 @@ struct tt_tls_context {
     unsigned alpn_size;                  /* bytes; 0: no ALPN */
     BIO_METHOD *bio_method;              /* owned, fixed */
     struct material material;            /* most recently loaded */
-    bool knows_revoked;                  /* revocations are loaded or not required */
+    bool has_revocations;                  /* revocations are loaded or not required */
     struct revoked *revoked;             /* owned, sorted by id */
     size_t revoked_count;
     char store_id[TT_STORE_ID_SIZE];     /* ID of the current store */
@@ -134,23 +134,23 @@ static bool pin_apply(const struct tt_tls_context *context, X509_STORE_CTX *stor
 /* Rejects the peer and passes the reason to the stream, whose struct tt_err is the connection's app
  * data. Logs the reason only if a trusted CA signed the certificate, so that unauthenticated peers
  * cannot flood the log. */
-static int refuse(X509_STORE_CTX *store, const struct tt_err *reason, bool is_ours)
+static int reject_peer(X509_STORE_CTX *store, const struct tt_err *reason, bool is_trusted_ca)
 {
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-    struct tt_err *told = ssl != NULL ? SSL_get_app_data(ssl) : NULL;
-    if (told != NULL) {
-        *told = *reason;
+    struct tt_err *stream_err = ssl != NULL ? SSL_get_app_data(ssl) : NULL;
+    if (stream_err != NULL) {
+        *stream_err = *reason;
     }
-    if (is_ours) {
+    if (is_trusted_ca) {
         TT_LOG(TT_LOG_WARN, "tls", "peer certificate rejected", TT_F_ERR(reason));
     }
     return 0;
 }
 
-static bool knows_revoked(struct tt_tls_context *context)
+static bool has_revocations(struct tt_tls_context *context)
 {
     lock_read(context);
-    bool known = context->knows_revoked;
+    bool known = context->has_revocations;
     unlock(context);
     return known;
 }
@@ -165,27 +165,27 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
     if (context->pinned ? !pin_apply(context, store) : X509_verify_cert(store) != 1) {
         int error = X509_STORE_CTX_get_error(store);
         TT_IGNORE(tls_verify_explain(store, context->pinned, &err));
-        return refuse(store, &err, /* OpenSSL checks times after signatures */
+        return reject_peer(store, &err, /* OpenSSL checks times after signatures */
                       error == X509_V_ERR_CERT_HAS_EXPIRED ||
                           error == X509_V_ERR_CERT_NOT_YET_VALID);
     }
     if (tls_verify_identity(store, context->domain, &identity, &err) != TT_OK) {
-        return refuse(store, &err, true);
+        return reject_peer(store, &err, true);
     }
-    if (!knows_revoked(context)) {
+    if (!has_revocations(context)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
         TT_IGNORE(TT_FAIL(&err, TT_ETLS,
                           "cannot accept %s yet: no revocation list received; check that this node can reach the servers",
                           identity.uri));
-        return refuse(store, &err, true);
+        return reject_peer(store, &err, true);
     }
-    if (context->client_auth != TT_TLS_CLIENT_JUDGED &&
+    if (context->client_auth != TT_TLS_CLIENT_OWNER_CHECKS &&
         tt_tls_context_is_revoked(context, &identity)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
         TT_IGNORE(TT_FAIL(&err, TT_ETLS,
                           "%s is revoked: only a certificate issued after the revocation is valid (docs/ops/joining.md, \"Renewing and revoking\")",
                           identity.uri));
-        return refuse(store, &err, true);
+        return reject_peer(store, &err, true);
     }
     return 1;
 }
@@ -331,7 +331,7 @@ static bool stamps_equal(const struct material *a, const struct material *b)
 
 /* Sets the trust domain from the first files loaded. Later files must belong to the same
  * cluster. */
-static int domain_settle(struct tt_tls_context *context, SSL_CTX *ctx, struct tt_err *err)
+static int domain_bind(struct tt_tls_context *context, SSL_CTX *ctx, struct tt_err *err)
 {
     char domain[TT_CLUSTER_NAME_SIZE];
     if (context->pinned) {
@@ -364,7 +364,7 @@ static int material_load(struct tt_tls_context *context, struct material *materi
         r = ctx_load_files(context, ctx, err);
     }
     if (r == 0) {
-        r = domain_settle(context, ctx, err);
+        r = domain_bind(context, ctx, err);
     }
     if (r != 0) {
         SSL_CTX_free(ctx);
@@ -414,7 +414,7 @@ static int context_setup(struct tt_tls_context *context, const struct tt_tls_con
         context->paths[i] = paths[i] != NULL ? tt_xstrdup(paths[i]) : NULL;
     }
     context->server = config->server;
-    context->knows_revoked = !config->needs_revocations;
+    context->has_revocations = !config->needs_revocations;
     context->client_auth = config->client_auth;
     if (config->pinned_ca_sha256 != NULL) {
         context->pinned = true;
@@ -528,7 +528,7 @@ void tt_tls_context_revoke(struct tt_tls_context *context, const char *store_id,
     lock_write(context);
     struct revoked *old = context->revoked;
     context->revoked = fresh;
-    context->knows_revoked = true;
+    context->has_revocations = true;
     context->revoked_count = kept;
     (void)snprintf(context->store_id, sizeof context->store_id, "%s",
                    store_id); /* a longer ID is invalid and matches no certificate */
@@ -565,7 +565,7 @@ bool tt_tls_context_is_revoked(struct tt_tls_context *context,
     return revoked;
 }
 
-static uint64_t end_of(const X509 *cert)
+static uint64_t expiry_of(const X509 *cert)
 {
     struct tm tm;
     bool is_known = cert != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1;
@@ -575,27 +575,27 @@ static uint64_t end_of(const X509 *cert)
 
 /* Returns the trusted CA that signed `cert`, or NULL. Checks signatures because CAs may share a
  * name. */
-static const X509 *authority_of(SSL_CTX *ctx, X509 *cert)
+static const X509 *issuer_of(SSL_CTX *ctx, X509 *cert)
 {
     STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
     const X509 *found = NULL;
     for (int i = 0; found == NULL && i < sk_X509_OBJECT_num(trusted); i++) {
-        const X509 *authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
-        if (authority != NULL && X509_verify(cert, X509_get0_pubkey(authority)) == 1) {
-            found = authority;
+        const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
+        if (ca != NULL && X509_verify(cert, X509_get0_pubkey(ca)) == 1) {
+            found = ca;
         }
     }
     ERR_clear_error(); /* errors from the CAs that did not match */
     return found;
 }
 
-void tt_tls_context_ends(struct tt_tls_context *context, uint64_t *ret_end_s,
-                         uint64_t *ret_authority_end_s)
+void tt_tls_context_expiry(struct tt_tls_context *context, uint64_t *ret_expiry_s,
+                         uint64_t *ret_ca_expiry_s)
 {
     lock_read(context);
     X509 *cert = SSL_CTX_get0_certificate(context->material.ctx);
-    *ret_end_s = end_of(cert);
-    *ret_authority_end_s = cert != NULL ? end_of(authority_of(context->material.ctx, cert)) : 0;
+    *ret_expiry_s = expiry_of(cert);
+    *ret_ca_expiry_s = cert != NULL ? expiry_of(issuer_of(context->material.ctx, cert)) : 0;
     unlock(context);
 }
 

@@ -22,7 +22,7 @@ enum tt_tls_client_auth {
     /* Requires a certificate, but accepts revoked ones in the handshake. The owner must call
      * tt_tls_context_is_revoked, and can then report the reason for the rejection
      * (raft/transport/transport_inbound.c). */
-    TT_TLS_CLIENT_JUDGED
+    TT_TLS_CLIENT_OWNER_CHECKS
 };
 struct tt_tls_config {
     const char *cert_path; /* PEM chain; all paths are copied */
@@ -52,8 +52,8 @@ bool tt_tls_context_is_revoked(struct tt_tls_context *context,
                                const struct tt_peer_identity *identity);
 /* Returns the expiry of the current certificate and of its issuing CA, in Unix seconds. Both are 0
  * if the context has no certificate. */
-void tt_tls_context_ends(struct tt_tls_context *context, uint64_t *ret_end_s,
-                         uint64_t *ret_authority_end_s);
+void tt_tls_context_expiry(struct tt_tls_context *context, uint64_t *ret_expiry_s,
+                         uint64_t *ret_ca_expiry_s);
 /* Creates an SSL from the newest files, or returns NULL on failure. The caller frees it with
  * SSL_free and must hold a reference on the context until then, because verification reads the
  * context's revocations. */

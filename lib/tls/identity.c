@@ -178,9 +178,9 @@ static int usage_check(X509 *cert, enum tt_role role, struct tt_err *err)
     }
     bool client = (usage & XKU_SSL_CLIENT) != 0;
     bool server = (usage & XKU_SSL_SERVER) != 0;
-    bool only_calls = role == TT_IDENTITY_USER || role == TT_IDENTITY_SITE;
+    bool is_client_only = role == TT_IDENTITY_USER || role == TT_IDENTITY_SITE;
     bool fits = client && (role == TT_IDENTITY_AGENT || (role == TT_IDENTITY_SERVER && server) ||
-                           (only_calls && !server));
+                           (is_client_only && !server));
     if (!fits || (usage & ~(uint32_t)(XKU_SSL_CLIENT | XKU_SSL_SERVER)) != 0) {
         return TT_FAIL(err, TT_EUNAUTHORIZED,
                        "the certificate's extended key usage does not match the role %s",
@@ -226,16 +226,16 @@ static bool issued_parse(struct tt_str text, struct tt_peer_identity *out)
     struct tt_str wall = TT_STR_NONE;
     uint64_t revision_number = 0;
     uint64_t wall_ms = 0;
-    uint64_t meant_s = 0;
+    uint64_t intended_s = 0;
     if (!tt_str_cut(&text, '/', &version) || !tt_str_eq_c(version, "1") ||
         !tt_str_cut(&text, '/', &store_id) || !tt_str_cut(&text, '/', &revision) ||
         !tt_str_cut(&text, '/', &wall) || !tt_str_to_u64(revision, &revision_number) ||
-        !tt_str_to_u64(wall, &wall_ms) || (text.ptr != NULL && !tt_str_to_u64(text, &meant_s)) ||
+        !tt_str_to_u64(wall, &wall_ms) || (text.ptr != NULL && !tt_str_to_u64(text, &intended_s)) ||
         !part_is_canonical(store_id, sizeof out->issued_store_id)) {
         return false;
     }
     out->issued_ms = wall_ms;
-    out->meant_s = meant_s;
+    out->intended_s = intended_s;
     if (revision_number > 0) {
         out->issued_revision = revision_number;
         part_copy(store_id, out->issued_store_id, sizeof out->issued_store_id);
@@ -244,16 +244,16 @@ static bool issued_parse(struct tt_str text, struct tt_peer_identity *out)
 }
 
 void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t wall_ms,
-                               uint64_t meant_s, char out[TT_IDENTITY_ISSUED_SIZE])
+                               uint64_t intended_s, char out[TT_IDENTITY_ISSUED_SIZE])
 {
     bool known = revision > 0 && store_id != NULL && store_id[0] != '\0';
-    char meant[32] = "";
-    if (meant_s > 0) {
-        (void)snprintf(meant, sizeof meant, "/%llu", (unsigned long long)meant_s); /* 20 digits */
+    char intended[32] = "";
+    if (intended_s > 0) {
+        (void)snprintf(intended, sizeof intended, "/%llu", (unsigned long long)intended_s); /* 20 digits */
     }
     int size =
         snprintf(out, TT_IDENTITY_ISSUED_SIZE, "1/%s/%llu/%llu%s", known ? store_id : "-",
-                 (unsigned long long)(known ? revision : 0), (unsigned long long)wall_ms, meant);
+                 (unsigned long long)(known ? revision : 0), (unsigned long long)wall_ms, intended);
     TT_ASSERT(size > 0 && size < TT_IDENTITY_ISSUED_SIZE); /* a store ID has 37 characters */
 }
 

@@ -40,7 +40,7 @@ struct tt_peer_identity {
     char serial[64];          /* lower-case hex; used in revocations */
     uint64_t not_after_ms;    /* Unix time */
     uint64_t issued_ms;       /* Unix time; notBefore if there is no dnQualifier */
-    uint64_t meant_s;         /* intended lifetime if shortened, otherwise 0 */
+    uint64_t intended_s;         /* intended lifetime if shortened, otherwise 0 */
     uint64_t issued_revision; /* store revision at issue; 0 if issued outside the cluster */
     char issued_store_id[TT_STORE_ID_SIZE]; /* store of issued_revision; "" if that is 0 */
     uint32_t group_count; /* users only: the subject's organizations (O), as in Kubernetes; canonical characters and ':' */
@@ -58,6 +58,6 @@ const char *tt_role_name(enum tt_role role); /* "server", "agent", ... */
  * `intended_s` is 0 if the lifetime was not shortened. */
 enum { TT_IDENTITY_ISSUED_SIZE = 128 };
 void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t wall_ms,
-                               uint64_t meant_s, char out[TT_IDENTITY_ISSUED_SIZE]);
+                               uint64_t intended_s, char out[TT_IDENTITY_ISSUED_SIZE]);
 
 #endif

@@ -136,7 +136,7 @@ void tt_join_token_wipe(struct tt_join_token *token)
     OPENSSL_cleanse(token, sizeof *token);
 }
 
-static bool name_fits(struct tt_str name)
+static bool name_is_valid(struct tt_str name)
 {
     char uri[sizeof((struct tt_peer_identity *)NULL)->uri];
     return tt_identity_format("x", TT_IDENTITY_AGENT, name, uri, sizeof uri, NULL) == 0;
@@ -146,7 +146,7 @@ int tt_join_token_store(const struct tt_join_token *token, uint64_t expires_ms, 
                         struct tt_join_token_stored *ret_stored, struct tt_err *err)
 {
     struct tt_str bound = tt_str_c(name);
-    if (bound.len > 0 && !name_fits(bound)) {
+    if (bound.len > 0 && !name_is_valid(bound)) {
         return TT_FAIL(err, TT_EINVALID, "a join token's name may contain only [A-Za-z0-9._-]");
     }
     memset(ret_stored, 0, sizeof *ret_stored);
@@ -179,7 +179,7 @@ int tt_join_stored_parse(struct tt_str text, struct tt_join_token_stored *ret_st
     rest = stored.with_keys ? tt_str_skip(rest, WITH_KEYS.len) : rest;
     if (!head_parse(&rest, &stored.role, stored.id) || !tt_str_cut(&rest, '.', &hash) ||
         !is_hex(hash, TT_JOIN_HASH_SIZE - 1) || !tt_str_cut(&rest, '.', &expires) ||
-        !tt_str_to_u64(expires, &stored.expires_ms) || (rest.len > 0 && !name_fits(rest)) ||
+        !tt_str_to_u64(expires, &stored.expires_ms) || (rest.len > 0 && !name_is_valid(rest)) ||
         (stored.with_keys && (stored.role != TT_IDENTITY_SERVER || rest.len == 0))) {
         return TT_FAIL(err, TT_ECORRUPT, "a stored join token is malformed");
     }
@@ -203,7 +203,7 @@ int tt_join_token_verify(const struct tt_join_token *token,
     if (wall_ms >= stored->expires_ms) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the join token has expired");
     }
-    if (!name_fits(name) || (stored->name[0] != '\0' && !tt_str_eq_c(name, stored->name))) {
+    if (!name_is_valid(name) || (stored->name[0] != '\0' && !tt_str_eq_c(name, stored->name))) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the join token is for another name");
     }
     return 0;

@@ -18,9 +18,9 @@ enum {
     BACKLOG = 1024,        /* peers would time out in a longer queue */
     BACKLOG_SHARED = 4096, /* API: must absorb the abandoned connections of a flood */
     ACCEPT_BATCH = 32,
-    LOOK_BATCH = 512,
+    ATTEMPT_BATCH = 512,
     RETRY_MS = 50,
-    SILENCE_S = 10
+    DEFER_ACCEPT_S = 10
 };
 
 struct tt_tls_listener {
@@ -53,7 +53,7 @@ static void on_retry(struct tt_timer *timer)
 
 /* Reports whether the peer has already closed the connection. Must be cheap, because a flood leaves
  * thousands of these behind. */
-static bool has_left(int fd)
+static bool peer_has_closed(int fd)
 {
     char byte;
     return recv(fd, &byte, sizeof byte, MSG_PEEK | MSG_DONTWAIT) == 0;
@@ -67,7 +67,7 @@ static bool accept_one(struct tt_tls_listener *listener, unsigned *count)
     socklen_t size = sizeof address;
     int fd =
         accept4(listener->fd, (struct sockaddr *)&address, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (fd >= 0 && has_left(fd)) {
+    if (fd >= 0 && peer_has_closed(fd)) {
         (void)close(fd); /* the peer has disconnected */
         return true;
     }
@@ -97,7 +97,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     (void)events;
     tt_loop_mark(listener->loop, "accept");
     unsigned count = 0;
-    for (int i = 0; i < LOOK_BATCH && count < ACCEPT_BATCH && !listener->closing; i++) {
+    for (int i = 0; i < ATTEMPT_BATCH && count < ACCEPT_BATCH && !listener->closing; i++) {
         if (!accept_one(listener, &count)) {
             return;
         }
@@ -107,9 +107,9 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 /* Leaves connections in the kernel until the client, which sends first in TLS, has sent data. Idle
  * connections cost far less there. Best effort: above its own limits the kernel delivers them
  * anyway. */
-static void defer_silent(int fd)
+static void defer_accept(int fd)
 {
-    int seconds = SILENCE_S;
+    int seconds = DEFER_ACCEPT_S;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof seconds);
 }
 
@@ -137,7 +137,7 @@ static int open_socket(const struct tt_tls_listener_config *config, int *ret_fd,
         return TT_FAIL_ERRNO(err, errno, "listen on %s port %u", config->host,
                              (unsigned)config->port);
     }
-    defer_silent(fd);
+    defer_accept(fd);
     *ret_port = tt_address_port(&address);
     return 0;
 }
@@ -187,7 +187,7 @@ uint16_t tt_tls_listener_port(const struct tt_tls_listener *listener)
     return listener->port;
 }
 
-static void handle_gone(struct tt_tls_listener *listener)
+static void handle_closed(struct tt_tls_listener *listener)
 {
     TT_ASSERT(listener->handle_count > 0 && listener->closing);
     if (--listener->handle_count > 0) {
@@ -201,12 +201,12 @@ static void handle_gone(struct tt_tls_listener *listener)
 
 static void on_poll_closed(uv_handle_t *handle)
 {
-    handle_gone(handle->data);
+    handle_closed(handle->data);
 }
 
 static void on_retry_closed(struct tt_timer *timer)
 {
-    handle_gone(TT_CONTAINER_OF(timer, struct tt_tls_listener, retry));
+    handle_closed(TT_CONTAINER_OF(timer, struct tt_tls_listener, retry));
 }
 
 void tt_tls_listener_close(struct tt_tls_listener *listener, void (*closed)(void *ctx), void *ctx)

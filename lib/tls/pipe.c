@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "lib/tls/openssl_err.h"
 
-enum { PIECE_SIZE = 1024 };
+enum { CHUNK_SIZE = 1024 };
 
 struct tt_tls_pipe {
     SSL *ssl;              /* owned; owns both BIOs */
@@ -17,14 +17,14 @@ struct tt_tls_pipe {
 };
 
 /* Adds the CAs in `pem` to the trust store. If there are none, no peer is trusted. */
-static void trust(SSL_CTX *context, struct tt_str pem)
+static void trust_cas(SSL_CTX *context, struct tt_str pem)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
     BIO *text = BIO_new_mem_buf(pem.ptr, (int)pem.len);
-    X509 *authority;
-    while (text != NULL && (authority = PEM_read_bio_X509(text, NULL, NULL, NULL)) != NULL) {
-        TT_IGNORE(X509_STORE_add_cert(store, authority)); /* a CA that fails to load is not trusted */
-        X509_free(authority);
+    X509 *ca;
+    while (text != NULL && (ca = PEM_read_bio_X509(text, NULL, NULL, NULL)) != NULL) {
+        TT_IGNORE(X509_STORE_add_cert(store, ca)); /* a CA that fails to load is not trusted */
+        X509_free(ca);
     }
     BIO_free(text);
     ERR_clear_error(); /* reaching the end of the text queues an error */
@@ -37,7 +37,7 @@ static bool verify(SSL_CTX *context, SSL *ssl, const struct tt_tls_pipe_config *
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
     SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
     if (config->ca_pem.len > 0) {
-        trust(context, config->ca_pem);
+        trust_cas(context, config->ca_pem);
     } else if (SSL_CTX_set_default_verify_paths(context) != 1) {
         return false;
     }
@@ -83,42 +83,42 @@ void tt_tls_pipe_free(struct tt_tls_pipe *pipe)
 
 static void drain(struct tt_tls_pipe *pipe, struct tt_buf *send)
 {
-    char piece[PIECE_SIZE];
+    char chunk[CHUNK_SIZE];
     int size;
-    while ((size = BIO_read(pipe->out, piece, sizeof piece)) > 0) {
-        tt_buf_append(send, piece, (size_t)size);
+    while ((size = BIO_read(pipe->out, chunk, sizeof chunk)) > 0) {
+        tt_buf_append(send, chunk, (size_t)size);
     }
 }
 
-static void read_answer(struct tt_tls_pipe *pipe, struct tt_buf *answer)
+static void read_response(struct tt_tls_pipe *pipe, struct tt_buf *response)
 {
-    char piece[PIECE_SIZE];
+    char chunk[CHUNK_SIZE];
     int size;
-    while (tt_buf_ok(answer) && (size = SSL_read(pipe->ssl, piece, sizeof piece)) > 0) {
-        tt_buf_append(answer, piece, (size_t)size);
+    while (tt_buf_ok(response) && (size = SSL_read(pipe->ssl, chunk, sizeof chunk)) > 0) {
+        tt_buf_append(response, chunk, (size_t)size);
     }
 }
 
 int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt_buf *send,
-                     struct tt_buf *answer, struct tt_err *err)
+                     struct tt_buf *response, struct tt_err *err)
 {
     if (received.len > 0 && BIO_write(pipe->in, received.ptr, (int)received.len) <= 0) {
         return TT_FAIL_SSL(err, TT_ETLS, "TLS");
     }
     int r = SSL_do_handshake(pipe->ssl); /* returns 1 on every call after completion */
     if (r != 1 && SSL_get_error(pipe->ssl, r) != SSL_ERROR_WANT_READ) {
-        long judged = SSL_get_verify_result(pipe->ssl);
+        long verify_result = SSL_get_verify_result(pipe->ssl);
         drain(pipe, send); /* send the alert to the peer */
-        return judged == X509_V_OK ? TT_FAIL_SSL(err, TT_ETLS, "TLS handshake failed")
+        return verify_result == X509_V_OK ? TT_FAIL_SSL(err, TT_ETLS, "TLS handshake failed")
                                    : TT_FAIL(err, TT_ETLS, "failed to verify certificate: %s",
-                                             X509_verify_cert_error_string(judged));
+                                             X509_verify_cert_error_string(verify_result));
     }
     if (r == 1 && pipe->request.len > 0) {
         r = SSL_write(pipe->ssl, pipe->request.ptr, (int)pipe->request.len);
         pipe->request = TT_STR_NONE;
     }
     if (r > 0) {
-        read_answer(pipe, answer);
+        read_response(pipe, response);
     }
     drain(pipe, send);
     return TT_OK;

@@ -22,6 +22,6 @@ void tt_tls_pipe_free(struct tt_tls_pipe *pipe); /* accepts NULL */
 /* Processes `received` (empty in the first call), appends outgoing bytes to `send` and appends
  * decrypted data to `response`. Drops the excess if either buffer is full. */
 int tt_tls_pipe_step(struct tt_tls_pipe *pipe, struct tt_str received, struct tt_buf *send,
-                     struct tt_buf *answer, struct tt_err *err) TT_MUST_USE;
+                     struct tt_buf *response, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -19,7 +19,7 @@
  * anything is written. A CSR with an invalid self-signature does not prove possession of its key
  * and is rejected. */
 
-enum { LOOK_MS_MIN = 1000, LOOK_MS_MAX = 60000, LOOKS_PER_LIFE = 30 };
+enum { CHECK_MS_MIN = 1000, CHECK_MS_MAX = 60000, CHECKS_PER_LIFETIME = 30 };
 
 static EVP_PKEY *key_new(void)
 {
@@ -322,7 +322,7 @@ int tt_pki_cert_info(struct tt_str cert_pem, struct tt_pki_info *ret_info, struc
     return 0;
 }
 
-static uint64_t life_ms(const struct tt_peer_identity *identity)
+static uint64_t lifetime_ms(const struct tt_peer_identity *identity)
 {
     return identity->not_after_ms > identity->issued_ms
                ? identity->not_after_ms - identity->issued_ms
@@ -332,14 +332,14 @@ static uint64_t life_ms(const struct tt_peer_identity *identity)
 uint64_t tt_pki_renew_at_ms(const struct tt_peer_identity *identity)
 {
     uint64_t thirds = identity->role == TT_IDENTITY_SITE ? 1 : 2;
-    return identity->issued_ms + life_ms(identity) / 3 * thirds;
+    return identity->issued_ms + lifetime_ms(identity) / 3 * thirds;
 }
 
-uint64_t tt_pki_look_every_ms(const struct tt_peer_identity *identity)
+uint64_t tt_pki_check_interval_ms(const struct tt_peer_identity *identity)
 {
-    uint64_t life = life_ms(identity); /* 0: unknown */
-    return life > 0 ? tt_u64_min(LOOK_MS_MAX, tt_u64_max(LOOK_MS_MIN, life / LOOKS_PER_LIFE))
-                    : LOOK_MS_MAX;
+    uint64_t life = lifetime_ms(identity); /* 0: unknown */
+    return life > 0 ? tt_u64_min(CHECK_MS_MAX, tt_u64_max(CHECK_MS_MIN, life / CHECKS_PER_LIFETIME))
+                    : CHECK_MS_MAX;
 }
 
 uint64_t pki_validity_s_max(enum tt_role role)
@@ -347,16 +347,16 @@ uint64_t pki_validity_s_max(enum tt_role role)
     return role == TT_IDENTITY_SITE ? TT_PKI_SITE_VALIDITY_S : TT_PKI_VALIDITY_S_DEFAULT;
 }
 
-uint64_t tt_pki_successor_s(const struct tt_peer_identity *identity)
+uint64_t tt_pki_renewal_validity_s(const struct tt_peer_identity *identity)
 {
     /* Round up: certificates expire on whole seconds, and the lifetime must not shrink with each
      * renewal. */
-    uint64_t life_s = identity->meant_s > 0 ? identity->meant_s : (life_ms(identity) + 999) / 1000;
+    uint64_t life_s = identity->intended_s > 0 ? identity->intended_s : (lifetime_ms(identity) + 999) / 1000;
     /* The site agent runs as a user, so a user certificate must survive as long an outage as a
      * site's. */
-    uint64_t most_s = identity->role == TT_IDENTITY_USER ? TT_PKI_SITE_VALIDITY_S
+    uint64_t max_s = identity->role == TT_IDENTITY_USER ? TT_PKI_SITE_VALIDITY_S
                                                          : pki_validity_s_max(identity->role);
-    return tt_u64_max(1, tt_u64_min(most_s, life_s));
+    return tt_u64_max(1, tt_u64_min(max_s, life_s));
 }
 
 /* Appends the certificates of `pem` that are not in ret_pem yet. */

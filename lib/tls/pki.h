@@ -100,11 +100,11 @@ int tt_pki_cert_info(struct tt_str cert_pem, struct tt_pki_info *ret_info,
 uint64_t tt_pki_renew_at_ms(const struct tt_peer_identity *identity);
 /* Returns how often to check whether renewal is due: once a minute, or more often for a short
  * lifetime. */
-uint64_t tt_pki_look_every_ms(const struct tt_peer_identity *identity);
+uint64_t tt_pki_check_interval_ms(const struct tt_peer_identity *identity);
 /* Returns the validity of the renewed certificate in seconds: the lifetime of the current one,
  * before any shortening by the CA's expiry. The result is capped at the role's default (90 days for
  * users). */
-uint64_t tt_pki_successor_s(const struct tt_peer_identity *identity);
+uint64_t tt_pki_renewal_validity_s(const struct tt_peer_identity *identity);
 
 /* Merges two PEM texts, each with one or more CAs, into a trust bundle without duplicates. */
 int tt_pki_bundle(struct tt_str ca_pem_a, struct tt_str ca_pem_b, struct tt_buf *ret_pem,

@@ -76,8 +76,8 @@ static bool is_same_store(struct tt_str issued_in, struct tt_str store)
 /* Reports whether one store descends from the other through recoveries and restores. */
 static bool are_related(struct tt_str store, struct tt_str other)
 {
-    struct tt_str made = tt_str_skip(store, TT_STORE_ID_HALF + 1);
-    return made.len > 0 && tt_str_eq(made, tt_str_skip(other, TT_STORE_ID_HALF + 1));
+    struct tt_str origin = tt_str_skip(store, TT_STORE_ID_HALF + 1);
+    return origin.len > 0 && tt_str_eq(origin, tt_str_skip(other, TT_STORE_ID_HALF + 1));
 }
 
 bool tt_revocation_covers(const struct tt_revocation *revocation, const char *store_id,
@@ -92,16 +92,16 @@ bool tt_revocation_covers(const struct tt_revocation *revocation, const char *st
         return false;
     }
     struct tt_str issued_in = tt_str_c(identity->issued_store_id);
-    struct tt_str present = tt_str_c(store_id);
-    struct tt_str revoked_in = revocation->store_id.len > 0 ? revocation->store_id : present;
+    struct tt_str current = tt_str_c(store_id);
+    struct tt_str revoked_in = revocation->store_id.len > 0 ? revocation->store_id : current;
     if (identity->issued_revision == 0 || issued_in.len == 0) {
         return true;
     }
     if (is_same_store(issued_in, revoked_in) ||
-        (present.len == 0 && are_related(issued_in, revoked_in))) {
+        (current.len == 0 && are_related(issued_in, revoked_in))) {
         return identity->issued_revision < revocation->revision;
     }
-    return !is_same_store(issued_in, present);
+    return !is_same_store(issued_in, current);
 }
 
 void tt_revocation_format(uint64_t wall_ms, struct tt_str actor, const char *store_id,

@@ -275,7 +275,7 @@ static struct tt_str magic_text(void)
     return tt_str((const char *)MAGIC, MAGIC_SIZE);
 }
 
-static bool name_fits(struct tt_str name)
+static bool name_is_valid(struct tt_str name)
 {
     return name.len > 0 && name.len <= TT_SEAL_NAME_SIZE_MAX;
 }
@@ -303,7 +303,7 @@ static int unwrap(const struct tt_seal_ring *ring, struct tt_str name, struct tt
                   uint8_t data_key[TT_SEAL_KEY_SIZE], struct tt_err *err)
 {
     uint64_t id = 0;
-    if (!name_fits(name) || !tt_seal_key_id(sealed, &id)) {
+    if (!name_is_valid(name) || !tt_seal_key_id(sealed, &id)) {
         return TT_FAIL(err, TT_ECORRUPT, "cannot decrypt an encrypted value");
     }
     const struct root_key *root = root_find(ring, id);
@@ -346,7 +346,7 @@ int tt_seal(const struct tt_seal_ring *ring, struct tt_str name, struct tt_str p
     if (ring->count == 0) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "cannot encrypt: no root key is loaded");
     }
-    if (!name_fits(name) || plain.len > TT_SEAL_SIZE_MAX) {
+    if (!name_is_valid(name) || plain.len > TT_SEAL_SIZE_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "a value or name is too long to be encrypted");
     }
     uint8_t *out = (uint8_t *)tt_buf_reserve(ret_sealed, plain.len + TT_SEAL_OVERHEAD);

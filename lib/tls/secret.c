@@ -69,22 +69,22 @@ bool tt_secret_equal(const struct tt_secret *a, const struct tt_secret *b)
 }
 
 /* Allocates OpenSSL's ordinary memory. Returns NULL for size 0, as OpenSSL's own allocator does. */
-static void *take(size_t size, const char *file, int line)
+static void *crypto_alloc(size_t size, const char *file, int line)
 {
     (void)file, (void)line;
     return size > 0 ? tt_xmalloc(size) : NULL;
 }
 
-static void give(void *p, const char *file, int line)
+static void crypto_release(void *p, const char *file, int line)
 {
     (void)file, (void)line;
     tt_free(p);
 }
 
-static void *resize(void *p, size_t size, const char *file, int line)
+static void *crypto_resize(void *p, size_t size, const char *file, int line)
 {
     if (size == 0) {
-        give(p, file, line);
+        crypto_release(p, file, line);
         return NULL;
     }
     return tt_xrealloc(p, size);
@@ -93,7 +93,7 @@ static void *resize(void *p, size_t size, const char *file, int line)
 int tt_process_harden(struct tt_err *err)
 {
     struct rlimit none = {0, 0};
-    (void)CRYPTO_set_mem_functions(take, resize, give); /* a repeated call sets the same functions */
+    (void)CRYPTO_set_mem_functions(crypto_alloc, crypto_resize, crypto_release); /* a repeated call sets the same functions */
     if (prctl(PR_SET_DUMPABLE, 0) != 0) {
         return TT_FAIL_ERRNO(err, errno, "make the process not dumpable");
     }

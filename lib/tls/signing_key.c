@@ -31,7 +31,7 @@ static bool read_coordinate(const EVP_PKEY *key, const char *name,
 }
 
 /* Computes the thumbprint over the required JWK members, sorted by name and without whitespace. */
-static void make_id(struct tt_signing_key *key)
+static void compute_id(struct tt_signing_key *key)
 {
     char x[TT_SIGNING_ID_SIZE + 1];
     char y[TT_SIGNING_ID_SIZE + 1];
@@ -57,16 +57,16 @@ static int adopt(EVP_PKEY *pkey, struct tt_signing_key **ret_key, struct tt_err 
     struct tt_signing_key *key = TT_NEW(struct tt_signing_key);
     uint8_t signature[TT_SIGNATURE_SIZE];
     key->key = pkey;
-    bool fits = tt_pki_key_is_p256(pkey) &&
+    bool is_valid = tt_pki_key_is_p256(pkey) &&
                 read_coordinate(pkey, OSSL_PKEY_PARAM_EC_PUB_X, key->x) &&
                 read_coordinate(pkey, OSSL_PKEY_PARAM_EC_PUB_Y, key->y) &&
                 tt_signing_key_sign(key, TT_STR("probe"), signature, NULL) == TT_OK &&
                 tt_signing_key_verify(key, TT_STR("probe"), signature);
-    if (!fits) {
+    if (!is_valid) {
         tt_signing_key_free(key);
         return TT_FAIL_SSL(err, TT_EINVALID, "a signing key must be a private P-256 key");
     }
-    make_id(key);
+    compute_id(key);
     *ret_key = key;
     return TT_OK;
 }

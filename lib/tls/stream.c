@@ -33,7 +33,7 @@ enum {
     DISCARD_BATCH = 16
 };
 
-static bool state_is_sane(const struct tt_sm *sm, uint32_t state)
+static bool state_is_valid(const struct tt_sm *sm, uint32_t state)
 {
     const struct tt_tls_stream *stream = TT_CONTAINER_OF(sm, struct tt_tls_stream, sm);
     switch ((enum stream_state)state) {
@@ -65,7 +65,7 @@ static const struct tt_sm_state STATES[] = {
     [STREAM_DRAINING] = {"draining", TT_SM_BIT(STREAM_CLOSED), false},
     [STREAM_CLOSED] = {"closed", 0, true},
 };
-static const struct tt_sm_def MACHINE = {"tls stream", STATES, STREAM_CLOSED + 1, state_is_sane};
+static const struct tt_sm_def MACHINE = {"tls stream", STATES, STREAM_CLOSED + 1, state_is_valid};
 
 static enum stream_state state_of(const struct tt_tls_stream *stream)
 {
@@ -88,7 +88,7 @@ struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
     stream->fd = -1;
     stream->server_name = config->server_name != NULL ? tt_xstrdup(config->server_name) : NULL;
     stream->alpn = config->alpn;
-    stream->stranger = config->stranger;
+    stream->stranger = config->unauth;
     stream->user_timeout_ms = config->user_timeout_ms;
     stream->handshake_timeout_ms =
         config->handshake_timeout_ms > 0 ? config->handshake_timeout_ms : HANDSHAKE_MS;
@@ -212,10 +212,10 @@ static void drain_begin(struct tt_tls_stream *stream)
 }
 
 /* Fails the stream with the cause in stream->err. */
-static void fail(struct tt_tls_stream *stream, bool tell_peer)
+static void fail(struct tt_tls_stream *stream, bool deliver_alert)
 {
     stream->failed = true;
-    if (tell_peer && state_of(stream) == STREAM_HANDSHAKING) {
+    if (deliver_alert && state_of(stream) == STREAM_HANDSHAKING) {
         stream->notified_end = true; /* OpenSSL sent the alert; nothing may follow it */
         stream->write_blocked = false;
         (void)shutdown(stream->fd, SHUT_WR); /* fails only on a disconnected socket */
@@ -228,7 +228,7 @@ static void fail(struct tt_tls_stream *stream, bool tell_peer)
 static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *what)
 {
     int errno_value = errno;
-    bool is_end = ssl_error == SSL_ERROR_SYSCALL /* EOF if errno is 0 */
+    bool is_eof = ssl_error == SSL_ERROR_SYSCALL /* EOF if errno is 0 */
                   || ERR_GET_REASON(ERR_peek_error()) == SSL_R_UNEXPECTED_EOF_WHILE_READING;
     if (stream->err.code != TT_OK) { /* the context set the reason for the rejection */
         ERR_clear_error();
@@ -236,7 +236,7 @@ static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *wh
     } else if (ssl_error == SSL_ERROR_SYSCALL && errno_value != 0) {
         ERR_clear_error();
         (void)TT_FAIL_ERRNO(&stream->err, errno_value, "%s %s", what, stream->remote);
-    } else if (is_end) {
+    } else if (is_eof) {
         ERR_clear_error();
         (void)TT_FAIL(&stream->err, TT_ECLOSED, "%s %s: the peer disconnected", what, stream->remote);
     } else {
@@ -246,7 +246,7 @@ static void fail_ssl(struct tt_tls_stream *stream, int ssl_error, const char *wh
 }
 
 /* Handles an unsuccessful OpenSSL call. Returns true if the stream remains usable. */
-static bool go_on(struct tt_tls_stream *stream, int result, const char *what)
+static bool handle_ssl_result(struct tt_tls_stream *stream, int result, const char *what)
 {
     int ssl_error = SSL_get_error(stream->ssl, result);
     switch (ssl_error) {
@@ -289,7 +289,7 @@ static void write_queue(struct tt_tls_stream *stream)
         int r = SSL_write_ex(stream->ssl, front.ptr, front.len, &written);
         if (r == 1) {
             tt_ring_drop(&stream->ring, written);
-        } else if (!go_on(stream, r, "write to")) {
+        } else if (!handle_ssl_result(stream, r, "write to")) {
             return;
         } else if (!stream->write_blocked) {
             return; /* must read first; the next readable event resumes */
@@ -366,7 +366,7 @@ static void handshake(struct tt_tls_stream *stream)
     errno = 0;
     int r = SSL_do_handshake(stream->ssl);
     if (r != 1) {
-        if (go_on(stream, r, "TLS handshake with")) {
+        if (handle_ssl_result(stream, r, "TLS handshake with")) {
             poll_update(stream);
         }
         return;
@@ -424,7 +424,7 @@ static bool read_once(struct tt_tls_stream *stream)
     errno = 0;
     int r = SSL_read_ex(stream->ssl, bytes, sizeof bytes, &size);
     if (r != 1) {
-        (void)go_on(stream, r, "read from"); /* the event ends in either case */
+        (void)handle_ssl_result(stream, r, "read from"); /* the event ends in either case */
         return false;
     }
     stream->events.data(stream->ctx, stream, tt_str(bytes, size));
@@ -482,7 +482,7 @@ void tt_stream_on_event(uv_poll_t *poll, int status, int events)
     switch (state_of(stream)) {
     case STREAM_HANDSHAKING: /* level-triggered: a throttled handshake is retried */
         if (!stream->stranger ||
-            tt_stranger_may_step(stream->stranger, tt_loop_now_ms(stream->loop))) {
+            tt_unauth_conn_may_step(stream->stranger, tt_loop_now_ms(stream->loop))) {
             handshake(stream);
         }
         break;

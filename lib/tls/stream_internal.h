@@ -47,7 +47,7 @@ struct tt_tls_stream {
     struct tt_ring ring;   /* bytes not yet given to OpenSSL */
     char *server_name;     /* owned; NULL: any server of the CA */
     const char *alpn;      /* borrowed; NULL: the context's list */
-    struct tt_stranger *stranger;  /* borrowed; NULL: no handshake rate limit */
+    struct tt_unauth_conn *stranger;  /* borrowed; NULL: no handshake rate limit */
     uint64_t handshake_timeout_ms; /* never 0: the default is applied */
     uint32_t user_timeout_ms;      /* 0: kernel default */
     struct tt_peer_identity peer;  /* valid when has_peer */

@@ -9,137 +9,137 @@
 /* Three steps take about one millisecond of CPU time. */
 enum { STEPS_PER_MS = 4 };
 
-struct crowd {
+struct bucket {
     uint64_t network; /* tt_remote_network; key in `buckets` */
     uint32_t count;   /* connections from this network; freed at 0 */
 };
-struct tt_strangers {
+struct tt_unauth_set {
     struct tt_list list;   /* least recent progress first */
-    struct tt_map *crowds; /* network → struct bucket; owned */
+    struct tt_map *buckets; /* network → struct bucket; owned */
     uint32_t count;
     uint32_t count_max;    /* at this limit, each addition evicts a connection */
     uint64_t step_ms;      /* the millisecond that step_count refers to */
     uint32_t step_count;   /* steps requested in step_ms */
 };
 
-static struct tt_str key_of(const struct crowd *crowd)
+static struct tt_str key_of(const struct bucket *bucket)
 {
-    return tt_str((const char *)&crowd->network, sizeof crowd->network);
+    return tt_str((const char *)&bucket->network, sizeof bucket->network);
 }
 
-struct tt_strangers *tt_strangers_new(uint32_t count_max)
+struct tt_unauth_set *tt_unauth_set_new(uint32_t count_max)
 {
     TT_ASSERT(count_max > 0);
-    struct tt_strangers *strangers = TT_NEW(struct tt_strangers);
-    tt_list_init(&strangers->list);
-    strangers->crowds = tt_map_new((size_t)count_max + 1, NULL);
-    strangers->count_max = count_max;
-    return strangers;
+    struct tt_unauth_set *set = TT_NEW(struct tt_unauth_set);
+    tt_list_init(&set->list);
+    set->buckets = tt_map_new((size_t)count_max + 1, NULL);
+    set->count_max = count_max;
+    return set;
 }
 
-void tt_strangers_free(struct tt_strangers *strangers)
+void tt_unauth_set_free(struct tt_unauth_set *set)
 {
-    if (!strangers) {
+    if (!set) {
         return;
     }
-    TT_ASSERT(strangers->count == 0);
-    tt_map_free(strangers->crowds);
-    tt_free(strangers);
+    TT_ASSERT(set->count == 0);
+    tt_map_free(set->buckets);
+    tt_free(set);
 }
 
-static struct crowd *crowd_join(struct tt_strangers *strangers, const char *remote)
+static struct bucket *bucket_join(struct tt_unauth_set *set, const char *remote)
 {
-    const struct crowd wanted = {tt_remote_network(remote), 0};
-    struct crowd *crowd = tt_map_get(strangers->crowds, key_of(&wanted));
-    if (!crowd) {
-        crowd = TT_NEW(struct crowd);
-        crowd->network = wanted.network;
-        int r = tt_map_set(strangers->crowds, key_of(crowd), crowd, NULL);
+    const struct bucket probe = {tt_remote_network(remote), 0};
+    struct bucket *bucket = tt_map_get(set->buckets, key_of(&probe));
+    if (!bucket) {
+        bucket = TT_NEW(struct bucket);
+        bucket->network = probe.network;
+        int r = tt_map_set(set->buckets, key_of(bucket), bucket, NULL);
         TT_ASSERT(r == 0); /* there are no more buckets than connections */
     }
-    crowd->count++;
-    return crowd;
+    bucket->count++;
+    return bucket;
 }
 
-static bool goes_before(const struct tt_stranger *one, const struct tt_stranger *other)
+static bool evicts_before(const struct tt_unauth_conn *one, const struct tt_unauth_conn *other)
 {
-    return one->has_spoken != other->has_spoken ? !one->has_spoken
-                                                : one->crowd->count > other->crowd->count;
+    return one->has_sent_data != other->has_sent_data ? !one->has_sent_data
+                                                : one->bucket->count > other->bucket->count;
 }
 
 /* Selects the connection to evict from the half that made progress least recently. The other half
  * may be in mid-handshake. */
-static struct tt_stranger *find_leaver(const struct tt_strangers *strangers)
+static struct tt_unauth_conn *find_victim(const struct tt_unauth_set *set)
 {
-    struct tt_stranger *found = NULL;
-    struct tt_list *node = strangers->list.next;
-    for (uint32_t left = (strangers->count + 1) / 2; left > 0; left--) {
-        struct tt_stranger *stranger = TT_CONTAINER_OF(node, struct tt_stranger, link);
-        if (!found || goes_before(stranger, found)) {
-            found = stranger;
+    struct tt_unauth_conn *found = NULL;
+    struct tt_list *node = set->list.next;
+    for (uint32_t left = (set->count + 1) / 2; left > 0; left--) {
+        struct tt_unauth_conn *conn = TT_CONTAINER_OF(node, struct tt_unauth_conn, link);
+        if (!found || evicts_before(conn, found)) {
+            found = conn;
         }
         node = node->next;
     }
     return found;
 }
 
-struct tt_stranger *tt_strangers_add(struct tt_strangers *strangers, struct tt_stranger *stranger,
+struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
                                      const char *remote)
 {
-    TT_ASSERT(!stranger->all);
-    struct tt_stranger *leaver = NULL;
-    if (strangers->count >= strangers->count_max) {
-        leaver = find_leaver(strangers);
-        tt_stranger_remove(leaver);
+    TT_ASSERT(!conn->set);
+    struct tt_unauth_conn *victim = NULL;
+    if (set->count >= set->count_max) {
+        victim = find_victim(set);
+        tt_unauth_conn_remove(victim);
     }
-    stranger->all = strangers;
-    stranger->crowd = crowd_join(strangers, remote);
-    tt_list_push_back(&strangers->list, &stranger->link);
-    strangers->count++;
-    TT_ASSERT(strangers->count <= strangers->count_max);
-    return leaver;
+    conn->set = set;
+    conn->bucket = bucket_join(set, remote);
+    tt_list_push_back(&set->list, &conn->link);
+    set->count++;
+    TT_ASSERT(set->count <= set->count_max);
+    return victim;
 }
 
-void tt_stranger_progress(struct tt_stranger *stranger)
+void tt_unauth_conn_progress(struct tt_unauth_conn *conn)
 {
-    if (stranger->all) {
-        tt_list_remove(&stranger->link);
-        tt_list_push_back(&stranger->all->list, &stranger->link);
+    if (conn->set) {
+        tt_list_remove(&conn->link);
+        tt_list_push_back(&conn->set->list, &conn->link);
     }
 }
 
-void tt_stranger_remove(struct tt_stranger *stranger)
+void tt_unauth_conn_remove(struct tt_unauth_conn *conn)
 {
-    struct tt_strangers *strangers = stranger->all;
-    struct crowd *crowd = stranger->crowd;
-    if (!strangers) {
+    struct tt_unauth_set *set = conn->set;
+    struct bucket *bucket = conn->bucket;
+    if (!set) {
         return;
     }
-    TT_ASSERT(strangers->count > 0 && crowd->count > 0);
-    tt_list_remove(&stranger->link);
-    stranger->all = NULL;
-    strangers->count--;
-    if (--crowd->count == 0) {
-        (void)tt_map_remove(strangers->crowds, key_of(crowd)); /* the entry exists */
-        tt_free(crowd);
+    TT_ASSERT(set->count > 0 && bucket->count > 0);
+    tt_list_remove(&conn->link);
+    conn->set = NULL;
+    set->count--;
+    if (--bucket->count == 0) {
+        (void)tt_map_remove(set->buckets, key_of(bucket)); /* the entry exists */
+        tt_free(bucket);
     }
 }
 
-uint32_t tt_strangers_count(const struct tt_strangers *strangers)
+uint32_t tt_unauth_set_count(const struct tt_unauth_set *set)
 {
-    return strangers->count;
+    return set->count;
 }
 
-bool tt_stranger_may_step(struct tt_stranger *stranger, uint64_t now_ms)
+bool tt_unauth_conn_may_step(struct tt_unauth_conn *conn, uint64_t now_ms)
 {
-    struct tt_strangers *strangers = stranger->all;
-    stranger->has_spoken = true;
-    if (!strangers) {
+    struct tt_unauth_set *set = conn->set;
+    conn->has_sent_data = true;
+    if (!set) {
         return true;
     }
-    if (strangers->step_ms != now_ms) {
-        strangers->step_ms = now_ms;
-        strangers->step_count = 0;
+    if (set->step_ms != now_ms) {
+        set->step_ms = now_ms;
+        set->step_count = 0;
     }
-    return strangers->step_count++ < STEPS_PER_MS;
+    return set->step_count++ < STEPS_PER_MS;
 }

@@ -17,28 +17,28 @@
 
 #include "base/queue.h"
 
-struct tt_strangers;
-struct tt_stranger {
+struct tt_unauth_set;
+struct tt_unauth_conn {
     struct tt_list link;      /* in the set's list */
-    struct tt_strangers *all; /* borrowed; NULL: not in a set */
-    struct crowd *crowd;      /* its network's counter; valid while `set` is not NULL */
-    bool has_spoken;          /* handshake data has arrived */
+    struct tt_unauth_set *set; /* borrowed; NULL: not in a set */
+    struct bucket *bucket;      /* its network's counter; valid while `set` is not NULL */
+    bool has_sent_data;          /* handshake data has arrived */
 };
 
-struct tt_strangers *tt_strangers_new(uint32_t count_max);
-void tt_strangers_free(struct tt_strangers *strangers); /* the set must be empty */
-uint32_t tt_strangers_count(const struct tt_strangers *strangers);
+struct tt_unauth_set *tt_unauth_set_new(uint32_t count_max);
+void tt_unauth_set_free(struct tt_unauth_set *set); /* the set must be empty */
+uint32_t tt_unauth_set_count(const struct tt_unauth_set *set);
 /* Adds a connection; `remote` is its address and port as text. Returns the connection that was
  * evicted from the set, which the caller must close, or NULL. */
-struct tt_stranger *tt_strangers_add(struct tt_strangers *strangers, struct tt_stranger *stranger,
+struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
                                      const char *remote);
 /* Records that the connection made progress (it opened or received a response). Does nothing if the
  * connection is not in a set. */
-void tt_stranger_progress(struct tt_stranger *stranger);
+void tt_unauth_conn_progress(struct tt_unauth_conn *conn);
 /* Removes an authenticated or closed connection from its set, if it is in one. */
-void tt_stranger_remove(struct tt_stranger *stranger);
+void tt_unauth_conn_remove(struct tt_unauth_conn *conn);
 /* Records that handshake data has arrived, and reports whether a handshake step may run in this
  * millisecond. Always returns true for a connection that is not in a set. */
-bool tt_stranger_may_step(struct tt_stranger *stranger, uint64_t now_ms);
+bool tt_unauth_conn_may_step(struct tt_unauth_conn *conn, uint64_t now_ms);
 
 #endif

@@ -23,11 +23,11 @@ int tls_verify_identity(X509_STORE_CTX *store, const char *domain,
     char issuer[TT_CLUSTER_NAME_SIZE];
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
     TT_ASSERT(sk_X509_num(chain) > 0);
-    X509 *authority = sk_X509_value(chain, sk_X509_num(chain) - 1);
+    X509 *ca = sk_X509_value(chain, sk_X509_num(chain) - 1);
     struct tt_err cause;
     tt_err_init(&cause);
     if (tt_identity_from_cert(X509_STORE_CTX_get0_cert(store), &identity, &cause) != TT_OK ||
-        tt_identity_domain_of_ca(authority, issuer, &cause) != TT_OK) {
+        tt_identity_domain_of_ca(ca, issuer, &cause) != TT_OK) {
         return reject(store, TT_FAIL(err, TT_ETLS, "%s", tt_err_cause(&cause)));
     }
     if (strcmp(identity.cluster, issuer) != 0) {
@@ -62,7 +62,7 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
     int error = X509_STORE_CTX_get_error(store);
     X509 *leaf = X509_STORE_CTX_get0_cert(store);
     X509 *at = X509_STORE_CTX_get_current_cert(store);
-    const char *who = tt_identity_from_cert(leaf, &identity, NULL) == TT_OK ? identity.uri : "it";
+    const char *subject = tt_identity_from_cert(leaf, &identity, NULL) == TT_OK ? identity.uri : "it";
     const char *of = at == NULL || at == leaf ? "" : "the CA of ";
     at = at != NULL ? at : leaf;
     ERR_clear_error(); /* errors from parsing the identity */
@@ -71,20 +71,20 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
         return TT_FAIL(
             err, TT_ETLS,
             "the certificate of %s%s expired at %s: issue a new one (docs/ops/joining.md, \"When a certificate has expired\")",
-            of, who, when);
+            of, subject, when);
     }
     if (error == X509_V_ERR_CERT_NOT_YET_VALID) {
         time_text(X509_get0_notBefore(at), when);
         return TT_FAIL(err, TT_ETLS,
                        "the certificate of %s%s is not valid before %s: check the clock here and on the issuer",
-                       of, who, when);
+                       of, subject, when);
     }
     if (is_pinned) {
         return TT_FAIL(
             err, TT_ETLS,
             "the server does not belong to the cluster that issued the token: check the address, or create a new token if the cluster's CA has changed");
     }
-    return TT_FAIL(err, TT_ETLS, "the certificate of %s is not signed by a CA in ca.crt: %s", who,
+    return TT_FAIL(err, TT_ETLS, "the certificate of %s is not signed by a CA in ca.crt: %s", subject,
                    X509_verify_cert_error_string(error));
 }
 

@@ -2,7 +2,7 @@
 
 #include <expat.h>
 
-struct reading {
+struct reader {
     struct tt_arena *arena;               /* holds the tree */
     XML_Parser parser;
     struct xml_node *root;                /* NULL before the first tag */
@@ -10,31 +10,31 @@ struct reading {
     struct xml_node *last[XML_DEPTH_MAX]; /* last child of each open element */
     size_t depth;                         /* number of open elements */
     struct tt_buf text;                   /* since the last tag */
-    const char *refusal;                  /* why parsing was aborted; static; NULL: no error */
+    const char *rejection;                  /* why parsing was aborted; static; NULL: no error */
 };
 
-static void refuse(struct reading *in, const char *why)
+static void reject(struct reader *in, const char *reason)
 {
-    in->refusal = why;
+    in->rejection = reason;
     (void)XML_StopParser(in->parser, XML_FALSE); /* fails only if already stopped */
 }
 
-static struct tt_str copy(struct reading *in, struct tt_str text)
+static struct tt_str copy(struct reader *in, struct tt_str text)
 {
     const char *to = tt_arena_strndup(in->arena, text.ptr != NULL ? text.ptr : "", text.len);
     if (to == NULL) {
-        refuse(in, "the document exceeds the size limit");
+        reject(in, "the document exceeds the size limit");
     }
     return tt_str(to, to != NULL ? text.len : 0);
 }
 
 static void on_begin(void *ctx, const char *name, const char **attributes)
 {
-    struct reading *in = ctx;
+    struct reader *in = ctx;
     struct xml_node *node = tt_arena_alloc(in->arena, sizeof *node);
     (void)attributes;
     if (in->depth == XML_DEPTH_MAX || node == NULL) {
-        refuse(in, "the document exceeds the size or depth limit");
+        reject(in, "the document exceeds the size or depth limit");
         return;
     }
     *node = (struct xml_node){.name = copy(in, tt_str_c(name))};
@@ -55,7 +55,7 @@ static void on_begin(void *ctx, const char *name, const char **attributes)
 
 static void on_end(void *ctx, const char *name)
 {
-    struct reading *in = ctx;
+    struct reader *in = ctx;
     (void)name;
     TT_ASSERT(in->depth > 0);
     struct xml_node *node = in->open[--in->depth];
@@ -67,7 +67,7 @@ static void on_end(void *ctx, const char *name)
 
 static void on_text(void *ctx, const char *text, int size)
 {
-    tt_buf_append(&((struct reading *)ctx)->text, text, (size_t)size);
+    tt_buf_append(&((struct reader *)ctx)->text, text, (size_t)size);
 }
 
 static void on_doctype(void *ctx, const char *name, const char *system, const char *public, int has)
@@ -76,13 +76,13 @@ static void on_doctype(void *ctx, const char *name, const char *system, const ch
     (void)system;
     (void)public;
     (void)has;
-    refuse(ctx, "a DOCTYPE is not allowed");
+    reject(ctx, "a DOCTYPE is not allowed");
 }
 
 int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node **ret_root,
              struct tt_err *err)
 {
-    struct reading in = {.arena = arena, .parser = XML_ParserCreate(NULL)};
+    struct reader in = {.arena = arena, .parser = XML_ParserCreate(NULL)};
     if (in.parser == NULL || text.len > INT32_MAX) {
         XML_ParserFree(in.parser);
         return TT_FAIL(err, TT_ETOOLARGE, "the XML document exceeds the size limit");
@@ -94,8 +94,8 @@ int xml_read(struct tt_arena *arena, struct tt_str text, const struct xml_node *
     XML_SetStartDoctypeDeclHandler(in.parser, on_doctype);
     enum XML_Status status = XML_Parse(in.parser, text.ptr, (int)text.len, 1);
     int r = TT_OK;
-    if (in.refusal != NULL) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "XML: %s", in.refusal);
+    if (in.rejection != NULL) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "XML: %s", in.rejection);
     } else if (status != XML_STATUS_OK) {
         r = TT_FAIL(err, TT_EPROTO, "invalid XML: %s",
                     XML_ErrorString(XML_GetErrorCode(in.parser)));

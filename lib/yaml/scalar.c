@@ -16,7 +16,7 @@ static bool is_one_of(struct tt_str s, const char *lower, const char *capital, c
     return tt_str_eq_c(s, lower) || tt_str_eq_c(s, capital) || tt_str_eq_c(s, upper);
 }
 
-bool yaml_scalar_is_word(struct tt_str s)
+bool yaml_scalar_is_bool_word(struct tt_str s)
 {
     return is_one_of(s, "yes", "Yes", "YES") || is_one_of(s, "no", "No", "NO") ||
            is_one_of(s, "on", "On", "ON") || is_one_of(s, "off", "Off", "OFF") ||
@@ -40,12 +40,12 @@ static struct tt_str without_sign(struct tt_str s)
 
 /* Reports whether `s` uses a base prefix or underscores in a way that parsers interpret
  * differently. */
-static bool is_disputed_number(struct tt_str s)
+static bool is_ambiguous_number(struct tt_str s)
 {
     struct tt_str digits = without_sign(s);
     bool is_signed = digits.len < s.len;
     bool is_based = digits.len > 1 && digits.ptr[0] == '0';
-    bool has_mark = tt_str_find(digits, '_') >= 0;
+    bool has_underscore = tt_str_find(digits, '_') >= 0;
     if (digits.len == 0 || strchr("0123456789", digits.ptr[0]) == NULL) {
         return false;
     }
@@ -53,9 +53,9 @@ static bool is_disputed_number(struct tt_str s)
         return all_in(tt_str_skip(digits, 2), "01_");
     }
     if (tt_str_starts(digits, TT_STR("0x")) || tt_str_starts(digits, TT_STR("0o"))) {
-        return (is_signed || has_mark) && all_in(tt_str_skip(digits, 2), "0123456789abcdefABCDEF_");
+        return (is_signed || has_underscore) && all_in(tt_str_skip(digits, 2), "0123456789abcdefABCDEF_");
     }
-    return (has_mark && all_in(digits, "0123456789_.eE+-")) ||
+    return (has_underscore && all_in(digits, "0123456789_.eE+-")) ||
            (is_signed && is_based && all_in(digits, "01234567"));
 }
 
@@ -74,8 +74,8 @@ static bool based_number(struct tt_str s, char out[YAML_SCALAR_NUMBER_SIZE])
 {
     char text[32];
     bool is_hex = tt_str_starts(s, TT_STR("0x"));
-    bool is_marked = is_hex || tt_str_starts(s, TT_STR("0o"));
-    struct tt_str digits = tt_str_skip(s, is_marked ? 2 : 1);
+    bool has_prefix = is_hex || tt_str_starts(s, TT_STR("0o"));
+    struct tt_str digits = tt_str_skip(s, has_prefix ? 2 : 1);
     const char *set = is_hex ? "0123456789abcdefABCDEF" : "01234567";
     if (s.len < 2 || s.ptr[0] != '0' || !all_in(digits, set) || digits.len > 16) {
         return false;
@@ -104,7 +104,7 @@ static bool to_double(struct tt_str s, double *ret, bool *ret_is_whole_text)
 }
 
 /* Converts YAML numbers that are invalid in JSON (+1, .5, 1., 08). Returns false for other text. */
-static bool odd_number(struct tt_str s, char out[YAML_SCALAR_NUMBER_SIZE])
+static bool non_json_number(struct tt_str s, char out[YAML_SCALAR_NUMBER_SIZE])
 {
     double number = 0;
     bool is_whole = false;
@@ -120,12 +120,12 @@ enum yaml_scalar yaml_scalar_read(struct tt_str s, char ret_number[YAML_SCALAR_N
 {
     double number = 0;
     bool is_whole = false;
-    if (yaml_scalar_is_word(s) || is_disputed_number(s)) {
-        return YAML_SCALAR_DISPUTED;
+    if (yaml_scalar_is_bool_word(s) || is_ambiguous_number(s)) {
+        return YAML_SCALAR_AMBIGUOUS;
     }
     if (is_one_of(without_sign(s), ".inf", ".Inf", ".INF") ||
         is_one_of(s, ".nan", ".NaN", ".NAN")) {
-        return YAML_SCALAR_ENDLESS;
+        return YAML_SCALAR_NON_FINITE;
     }
     if (s.len == 0 || tt_str_eq_c(s, "~") || is_one_of(s, "null", "Null", "NULL")) {
         return YAML_SCALAR_NULL;
@@ -137,9 +137,9 @@ enum yaml_scalar yaml_scalar_read(struct tt_str s, char ret_number[YAML_SCALAR_N
         return YAML_SCALAR_TEXT;
     }
     if (is_json_number(s)) { /* 1e400 is valid JSON, but parsers that overflow read it as text */
-        return to_double(s, &number, &is_whole) ? YAML_SCALAR_JSON_NUMBER : YAML_SCALAR_DISPUTED;
+        return to_double(s, &number, &is_whole) ? YAML_SCALAR_JSON_NUMBER : YAML_SCALAR_AMBIGUOUS;
     }
-    return based_number(s, ret_number) || odd_number(s, ret_number) ? YAML_SCALAR_NUMBER
+    return based_number(s, ret_number) || non_json_number(s, ret_number) ? YAML_SCALAR_NUMBER
                                                                     : YAML_SCALAR_TEXT;
 }
 
@@ -170,8 +170,8 @@ bool yaml_scalar_is_key(struct tt_str text)
         return is_canonical(text);
     case YAML_SCALAR_NUMBER:
     case YAML_SCALAR_NULL:
-    case YAML_SCALAR_DISPUTED:
-    case YAML_SCALAR_ENDLESS:
+    case YAML_SCALAR_AMBIGUOUS:
+    case YAML_SCALAR_NON_FINITE:
         break;
     }
     return false;

@@ -15,8 +15,8 @@ enum yaml_scalar {
     YAML_SCALAR_BOOL,        /* true or false; the first letter decides */
     YAML_SCALAR_JSON_NUMBER, /* already a valid JSON number */
     YAML_SCALAR_NUMBER,      /* needs conversion for JSON: 0644, .5, +1 */
-    YAML_SCALAR_DISPUTED,    /* yes, y, 1_000, 0b1, -017: parsers disagree */
-    YAML_SCALAR_ENDLESS,     /* .inf, .nan */
+    YAML_SCALAR_AMBIGUOUS,    /* yes, y, 1_000, 0b1, -017: parsers disagree */
+    YAML_SCALAR_NON_FINITE,     /* .inf, .nan */
 };
 enum { YAML_SCALAR_NUMBER_SIZE = 64 };
 
@@ -24,7 +24,7 @@ enum { YAML_SCALAR_NUMBER_SIZE = 64 };
  * `ret_number`. */
 enum yaml_scalar yaml_scalar_read(struct tt_str text, char ret_number[YAML_SCALAR_NUMBER_SIZE]);
 /* Reports whether `text` is a word (yes, off, ...) that only some parsers read as a boolean. */
-bool yaml_scalar_is_word(struct tt_str text);
+bool yaml_scalar_is_bool_word(struct tt_str text);
 /* Reports whether all parsers read `text` as the same mapping key. Parsers resolve a key to a value
  * and convert that back to a string, which turns yes into "true" and 010 into "8". */
 bool yaml_scalar_is_key(struct tt_str text);

@@ -9,7 +9,7 @@
 #include "base/map.h"
 #include "lib/yaml/scalar.h"
 
-enum { MARKS_FIRST = 64, KEY_SIZE_MAX = 4096 };
+enum { MARKS_INITIAL = 64, KEY_SIZE_MAX = 4096 };
 
 struct tt_yaml {
     struct tt_arena *arena;     /* borrowed; holds the documents and their marks */
@@ -53,7 +53,7 @@ void tt_yaml_free(struct tt_yaml *yaml)
     }
 }
 
-static int refuse(const struct tt_yaml *yaml, struct tt_err *err, const char *what)
+static int reject(const struct tt_yaml *yaml, struct tt_err *err, const char *what)
 {
     return TT_FAIL(err, TT_EBADREQUEST, "%u: %s", yaml->line, what);
 }
@@ -63,7 +63,7 @@ static int arena_full(const struct tt_yaml *yaml, struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "%u: the document is too large", yaml->line);
 }
 
-static void note_line(struct tt_yaml *yaml, struct fy_token *token)
+static void track_line(struct tt_yaml *yaml, struct fy_token *token)
 {
     const struct fy_mark *mark = token != NULL ? fy_token_start_mark(token) : NULL;
     if (mark != NULL && mark->line >= 0) {
@@ -75,7 +75,7 @@ static int add_mark(struct tt_yaml *yaml, const yyjson_mut_val *val, unsigned li
                     struct tt_err *err)
 {
     if (yaml->mark_count == yaml->mark_capacity) {
-        size_t capacity = yaml->mark_capacity > 0 ? yaml->mark_capacity * 2 : MARKS_FIRST;
+        size_t capacity = yaml->mark_capacity > 0 ? yaml->mark_capacity * 2 : MARKS_INITIAL;
         struct tt_yaml_mark *marks = tt_arena_alloc(yaml->arena, capacity * sizeof *marks);
         if (marks == NULL) {
             return arena_full(yaml, err);
@@ -92,13 +92,13 @@ static int add_mark(struct tt_yaml *yaml, const yyjson_mut_val *val, unsigned li
 
 /* ---- scalars ---- */
 
-static int disputed(const struct tt_yaml *yaml, struct tt_str s, struct tt_err *err)
+static int fail_ambiguous(const struct tt_yaml *yaml, struct tt_str s, struct tt_err *err)
 {
     return TT_FAIL(err, TT_EBADREQUEST, "%u: %.*s is %s: %s, or quote it", yaml->line,
                    TT_STR_ARG(tt_str_head(s, 60)),
-                   yaml_scalar_is_word(s) ? "a boolean to some YAML parsers and a string to others"
+                   yaml_scalar_is_bool_word(s) ? "a boolean to some YAML parsers and a string to others"
                                           : "a different number, or a string, to other YAML parsers",
-                   yaml_scalar_is_word(s) ? "write true or false" : "write it in decimal");
+                   yaml_scalar_is_bool_word(s) ? "write true or false" : "write it in decimal");
 }
 
 static int plain_scalar(struct tt_yaml *yaml, struct tt_str s, yyjson_mut_val **ret,
@@ -106,10 +106,10 @@ static int plain_scalar(struct tt_yaml *yaml, struct tt_str s, yyjson_mut_val **
 {
     char number[YAML_SCALAR_NUMBER_SIZE];
     switch (yaml_scalar_read(s, number)) {
-    case YAML_SCALAR_DISPUTED:
-        return disputed(yaml, s, err);
-    case YAML_SCALAR_ENDLESS:
-        return refuse(yaml, err, "infinity and NaN cannot be represented in JSON");
+    case YAML_SCALAR_AMBIGUOUS:
+        return fail_ambiguous(yaml, s, err);
+    case YAML_SCALAR_NON_FINITE:
+        return reject(yaml, err, "infinity and NaN cannot be represented in JSON");
     case YAML_SCALAR_NULL:
         *ret = yyjson_mut_null(yaml->doc);
         break;
@@ -156,14 +156,14 @@ static int copy_scalar(struct tt_yaml *yaml, struct fy_node *node, yyjson_mut_va
                        struct tt_err *err)
 {
     bool is_text = false;
-    note_line(yaml, fy_node_get_scalar_token(node));
+    track_line(yaml, fy_node_get_scalar_token(node));
     int r = check_tag(yaml, node, &is_text, err);
     if (r != TT_OK) {
         return r;
     }
     struct tt_str text = scalar_text(node);
     if (memchr(text.ptr, '\0', text.len) != NULL || !tt_utf8_valid(text)) {
-        return refuse(yaml, err, "text must be UTF-8 without NUL");
+        return reject(yaml, err, "text must be UTF-8 without NUL");
     }
     if (!is_text && fy_node_get_style(node) == FYNS_PLAIN) {
         return plain_scalar(yaml, text, ret, err);
@@ -181,13 +181,13 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
                     struct tt_err *err)
 {
     if (key == NULL || !fy_node_is_scalar(key) || fy_node_is_alias(key)) {
-        return refuse(yaml, err, "a key must be a string");
+        return reject(yaml, err, "a key must be a string");
     }
-    note_line(yaml, fy_node_get_scalar_token(key));
+    track_line(yaml, fy_node_get_scalar_token(key));
     struct tt_str text = scalar_text(key);
     bool is_plain = fy_node_get_style(key) == FYNS_PLAIN;
     if (is_plain && tt_str_eq_c(text, "<<")) {
-        return refuse(yaml, err, "merge keys (<<) are not supported: write the fields out");
+        return reject(yaml, err, "merge keys (<<) are not supported: write the fields out");
     }
     if (is_plain && !yaml_scalar_is_key(text)) {
         return TT_FAIL(err, TT_EBADREQUEST,
@@ -196,7 +196,7 @@ static int copy_key(struct tt_yaml *yaml, struct fy_node *key, yyjson_mut_val **
     }
     if (text.len > KEY_SIZE_MAX || memchr(text.ptr, '\0', text.len) != NULL ||
         !tt_utf8_valid(text)) {
-        return refuse(yaml, err, "a key must be UTF-8 of at most 4,096 bytes");
+        return reject(yaml, err, "a key must be UTF-8 of at most 4,096 bytes");
     }
     *ret = yyjson_mut_strncpy(yaml->doc, text.ptr, text.len);
     return *ret != NULL ? TT_OK : arena_full(yaml, err);
@@ -209,7 +209,7 @@ struct keys {
     struct tt_map *seen; /* owned; NULL while there are few keys */
 };
 
-static bool is_double(struct keys *keys, struct tt_str key)
+static bool is_duplicate(struct keys *keys, struct tt_str key)
 {
     enum { FEW = 32 };
     size_t i, n, count = yyjson_mut_obj_size(keys->obj);
@@ -238,7 +238,7 @@ static int copy_member(struct tt_yaml *yaml, struct fy_node_pair *pair, unsigned
     int r = copy_key(yaml, fy_node_pair_key(pair), &key, err);
     unsigned line = yaml->line;
     struct tt_str name = tt_json_mut_str_of(key);
-    if (r == TT_OK && is_double(keys, name)) {
+    if (r == TT_OK && is_duplicate(keys, name)) {
         return TT_FAIL(err, TT_EBADREQUEST, "%u: key \"%.*s\" already set in map", line,
                        TT_STR_ARG(tt_str_head(name, 60)));
     }
@@ -292,17 +292,17 @@ static int copy_node(struct tt_yaml *yaml, struct fy_node *node, unsigned depth,
                      yyjson_mut_val **ret, struct tt_err *err)
 {
     if (depth > TT_JSON_DEPTH_MAX) {
-        return refuse(yaml, err, "nested too deeply (64 levels), or an alias refers to itself");
+        return reject(yaml, err, "nested too deeply (64 levels), or an alias refers to itself");
     }
     if (++yaml->value_count > TT_YAML_VALUES_MAX) {
-        return refuse(yaml, err, "more than 200,000 values in one document (counting aliases)");
+        return reject(yaml, err, "more than 200,000 values in one document (counting aliases)");
     }
     if (node != NULL && fy_node_is_alias(node)) {
-        note_line(yaml, fy_node_get_scalar_token(node));
+        track_line(yaml, fy_node_get_scalar_token(node));
         yaml->value_count += yaml->anchor_count / 8; /* resolving may scan all anchors */
         struct fy_node *target = fy_node_resolve_alias(node);
         return target != NULL ? copy_node(yaml, target, depth + 1, ret, err)
-                              : refuse(yaml, err, "an alias refers to an undefined anchor");
+                              : reject(yaml, err, "an alias refers to an undefined anchor");
     }
     if (node == NULL) {
         *ret = yyjson_mut_null(yaml->doc);

@@ -9,7 +9,7 @@
 
 enum { SELF, OLD_SELF, VARIABLES, SCRATCH_SIZE_MAX = 16 << 20, SHOWN_SIZE_MAX = 256 };
 
-static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+static yyjson_mut_val *keyword(yyjson_mut_val *schema, const char *name)
 {
     return yyjson_mut_obj_get(schema, name);
 }
@@ -45,10 +45,10 @@ static bool uses_old(const struct tt_cel *cel)
 static yyjson_mut_val *find_schema(yyjson_mut_val *schema, const struct tt_str *names, size_t count)
 {
     for (size_t i = 0; schema != NULL && i < count; i++) {
-        yyjson_mut_val *own = tt_json_member(word(schema, "properties"), names[i]);
-        yyjson_mut_val *others = word(schema, "additionalProperties");
-        bool is_open = yyjson_mut_get_bool(word(schema, "x-kubernetes-preserve-unknown-fields")) ||
-                       yyjson_mut_get_bool(word(schema, "x-kubernetes-embedded-resource")) ||
+        yyjson_mut_val *own = tt_json_member(keyword(schema, "properties"), names[i]);
+        yyjson_mut_val *others = keyword(schema, "additionalProperties");
+        bool is_open = yyjson_mut_get_bool(keyword(schema, "x-kubernetes-preserve-unknown-fields")) ||
+                       yyjson_mut_get_bool(keyword(schema, "x-kubernetes-embedded-resource")) ||
                        yyjson_mut_get_bool(others);
         if (own == NULL && is_open) {
             return schema; /* any field is allowed here */
@@ -80,32 +80,32 @@ static bool cut_step(struct tt_str *path, struct tt_str *ret_name)
 /* ---- compilation ---- */
 
 /* Calls visit for each direct child schema, properties first. */
-static void each_part(yyjson_mut_val *schema, void (*see)(void *ctx, yyjson_mut_val *part),
+static void each_child(yyjson_mut_val *schema, void (*visit)(void *ctx, yyjson_mut_val *part),
                       void *ctx)
 {
     static const char *const parts[] = {"items", "additionalProperties"};
     size_t i, n;
     yyjson_mut_val *key, *part;
-    yyjson_mut_obj_foreach(word(schema, "properties"), i, n, key, part)
+    yyjson_mut_obj_foreach(keyword(schema, "properties"), i, n, key, part)
     {
-        see(ctx, part);
+        visit(ctx, part);
     }
     for (i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        part = word(schema, parts[i]);
+        part = keyword(schema, parts[i]);
         if (yyjson_mut_is_obj(part)) {
-            see(ctx, part);
+            visit(ctx, part);
         }
     }
 }
 
-static void count_ruled(void *ctx, yyjson_mut_val *schema)
+static void count_rule_sets(void *ctx, yyjson_mut_val *schema)
 {
     size_t *count = ctx;
-    *count += yyjson_mut_arr_size(word(schema, RULES)) > 0;
-    each_part(schema, count_ruled, count);
+    *count += yyjson_mut_arr_size(keyword(schema, RULES)) > 0;
+    each_child(schema, count_rule_sets, count);
 }
 
-struct reading {
+struct compiler {
     struct tt_arena *arena;     /* borrowed */
     struct schema_rules *rules; /* output */
     bool is_full;               /* the arena is full */
@@ -113,11 +113,11 @@ struct reading {
 
 /* Compiles one rule. A rule that does not compile is left unenforced: it was stored before rules
  * were validated, or it uses an unsupported function. */
-static void read_rule(struct tt_arena *arena, yyjson_mut_val *says, struct schema_rule *ret_rule)
+static void compile_rule(struct tt_arena *arena, yyjson_mut_val *source, struct schema_rule *ret_rule)
 {
-    struct tt_str message = tt_json_mut_get_text(says, "messageExpression");
-    *ret_rule = (struct schema_rule){.says = says};
-    if (compile(arena, tt_json_mut_get_text(says, "rule"), &ret_rule->rule, NULL) != TT_OK) {
+    struct tt_str message = tt_json_mut_get_text(source, "messageExpression");
+    *ret_rule = (struct schema_rule){.source = source};
+    if (compile(arena, tt_json_mut_get_text(source, "rule"), &ret_rule->rule, NULL) != TT_OK) {
         ret_rule->rule = NULL;
         return;
     }
@@ -127,39 +127,39 @@ static void read_rule(struct tt_arena *arena, yyjson_mut_val *says, struct schem
     }
 }
 
-static void read_ruled(void *ctx, yyjson_mut_val *schema)
+static void compile_rule_sets(void *ctx, yyjson_mut_val *schema)
 {
-    struct reading *reading = ctx;
-    yyjson_mut_val *list = word(schema, RULES), *says;
+    struct compiler *compiler = ctx;
+    yyjson_mut_val *list = keyword(schema, RULES), *source;
     size_t count = yyjson_mut_arr_size(list), i, n;
     if (count > 0) {
-        struct schema_ruled *ruled = &reading->rules->items[reading->rules->count++];
-        *ruled = (struct schema_ruled){.schema = schema};
-        ruled->items = tt_arena_alloc(reading->arena, count * sizeof *ruled->items);
-        reading->is_full |= ruled->items == NULL;
-        yyjson_mut_arr_foreach(list, i, n, says)
+        struct schema_rule_set *set = &compiler->rules->items[compiler->rules->count++];
+        *set = (struct schema_rule_set){.schema = schema};
+        set->items = tt_arena_alloc(compiler->arena, count * sizeof *set->items);
+        compiler->is_full |= set->items == NULL;
+        yyjson_mut_arr_foreach(list, i, n, source)
         {
-            if (ruled->items != NULL) {
-                read_rule(reading->arena, says, &ruled->items[ruled->count++]);
+            if (set->items != NULL) {
+                compile_rule(compiler->arena, source, &set->items[set->count++]);
             }
         }
     }
-    each_part(schema, read_ruled, reading);
+    each_child(schema, compile_rule_sets, compiler);
 }
 
 static int by_schema(const void *left, const void *right)
 {
-    const struct schema_ruled *a = left, *b = right;
+    const struct schema_rule_set *a = left, *b = right;
     return ((uintptr_t)a->schema > (uintptr_t)b->schema) -
            ((uintptr_t)a->schema < (uintptr_t)b->schema);
 }
 
-bool schema_rules_read(struct tt_arena *arena, yyjson_mut_val *schema,
+bool schema_rules_compile(struct tt_arena *arena, yyjson_mut_val *schema,
                        struct schema_rules *ret_rules)
 {
-    struct reading reading = {.arena = arena, .rules = ret_rules};
+    struct compiler compiler = {.arena = arena, .rules = ret_rules};
     size_t count = 0;
-    count_ruled(&count, schema);
+    count_rule_sets(&count, schema);
     *ret_rules = (struct schema_rules){.count = 0};
     if (count == 0) {
         return true;
@@ -168,39 +168,39 @@ bool schema_rules_read(struct tt_arena *arena, yyjson_mut_val *schema,
     if (ret_rules->items == NULL) {
         return false;
     }
-    read_ruled(&reading, schema);
+    compile_rule_sets(&compiler, schema);
     qsort(ret_rules->items, ret_rules->count, sizeof *ret_rules->items, by_schema);
-    return !reading.is_full;
+    return !compiler.is_full;
 }
 
 /* ---- evaluation ---- */
 
-struct judging {
+struct evaluation {
     struct tt_issues *causes;         /* borrowed; its arena holds the results */
     const struct schema_rules *rules; /* borrowed */
     uint64_t *work;                   /* remaining cost budget, in steps */
-    bool is_over;                     /* budget exhausted; skip remaining rules */
+    bool is_over_budget;                     /* budget exhausted; skip remaining rules */
 };
 
-static void judge(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static void walk(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                   yyjson_mut_val *old, const struct tt_field_path *path);
 
-static int evaluate(const struct judging *ctx, const struct tt_cel *cel,
+static int evaluate(const struct evaluation *ctx, const struct tt_cel *cel,
                     const struct tt_cel_value *values, struct tt_cel_value *ret_value,
                     struct tt_err *err)
 {
     const struct tt_cel_run run = {
-        .arena = ctx->causes->arena, .values = values, .work = ctx->work};
+        .arena = ctx->causes->arena, .values = values, .budget = ctx->work};
     *ret_value = (struct tt_cel_value){.type = TT_CEL_NULL};
     return tt_cel_eval(cel, &run, ret_value, err);
 }
 
 /* Returns the failure message: messageExpression, else message, else the text of the rule. */
-static struct tt_str message_of(const struct judging *ctx, const struct schema_rule *rule,
+static struct tt_str message_of(const struct evaluation *ctx, const struct schema_rule *rule,
                                 const struct tt_cel_value *values)
 {
     struct tt_cel_value value;
-    struct tt_str message = tt_str_trim(tt_json_mut_get_text(rule->says, "message"));
+    struct tt_str message = tt_str_trim(tt_json_mut_get_text(rule->source, "message"));
     if (rule->message != NULL && evaluate(ctx, rule->message, values, &value, NULL) == TT_OK &&
         value.type == TT_CEL_STRING && tt_str_trim(value.text).len > 0 &&
         tt_str_find(value.text, '\n') < 0) {
@@ -211,20 +211,20 @@ static struct tt_str message_of(const struct judging *ctx, const struct schema_r
     }
     const char *text =
         tt_arena_printf(ctx->causes->arena, "failed rule: %.*s",
-                        TT_STR_ARG(tt_str_trim(tt_json_mut_get_text(rule->says, "rule"))));
+                        TT_STR_ARG(tt_str_trim(tt_json_mut_get_text(rule->source, "rule"))));
     return tt_str_c(text != NULL ? text : "failed rule");
 }
 
 /* Returns the field to report: path, extended by the rule's fieldPath if it has one. */
-static struct tt_str field_of(const struct judging *ctx, const struct schema_rule *rule,
+static struct tt_str field_of(const struct evaluation *ctx, const struct schema_rule *rule,
                               yyjson_mut_val *schema, const struct tt_field_path *path)
 {
     struct tt_arena *arena = ctx->causes->arena;
-    struct tt_str below = tt_json_mut_get_text(rule->says, "fieldPath"), name;
+    struct tt_str below = tt_json_mut_get_text(rule->source, "fieldPath"), name;
     struct tt_field_path *here;
     while (cut_step(&below, &name) && (here = tt_arena_alloc(arena, sizeof *here)) != NULL) {
-        bool is_field = tt_json_member(word(schema, "properties"), name) != NULL;
-        bool is_key = !is_field && yyjson_mut_is_obj(word(schema, "additionalProperties"));
+        bool is_field = tt_json_member(keyword(schema, "properties"), name) != NULL;
+        bool is_key = !is_field && yyjson_mut_is_obj(keyword(schema, "additionalProperties"));
         *here = (struct tt_field_path){.parent = path, .name = name, .is_key = is_key};
         path = here;
         schema = find_schema(schema, &name, 1);
@@ -233,7 +233,7 @@ static struct tt_str field_of(const struct judging *ctx, const struct schema_rul
     return field.len > 0 ? field : TT_STR("<nil>");
 }
 
-static void refuse(const struct judging *ctx, const struct schema_rule *rule,
+static void reject(const struct evaluation *ctx, const struct schema_rule *rule,
                    yyjson_mut_val *schema, const struct tt_field_path *path, struct tt_str why)
 {
     static const struct {
@@ -248,7 +248,7 @@ static void refuse(const struct judging *ctx, const struct schema_rule *rule,
     struct tt_str type = tt_json_mut_get_text(schema, "type");
     size_t at = 0;
     for (size_t i = 1; i < sizeof reasons / sizeof reasons[0]; i++) {
-        at = tt_str_eq_c(tt_json_mut_get_text(rule->says, "reason"), reasons[i].reason) ? i : at;
+        at = tt_str_eq_c(tt_json_mut_get_text(rule->source, "reason"), reasons[i].reason) ? i : at;
     }
     bool shows_type = reasons[at].shows_type;
     tt_issues_add(ctx->causes, reasons[at].kind, field_of(ctx, rule, schema, path),
@@ -257,7 +257,7 @@ static void refuse(const struct judging *ctx, const struct schema_rule *rule,
                   TT_STR_ARG(why));
 }
 
-static void judge_rule(struct judging *ctx, const struct schema_rule *rule, yyjson_mut_val *schema,
+static void evaluate_rule(struct evaluation *ctx, const struct schema_rule *rule, yyjson_mut_val *schema,
                        const struct tt_cel_value *values, const struct tt_field_path *path)
 {
     struct tt_cel_value value;
@@ -265,29 +265,29 @@ static void judge_rule(struct judging *ctx, const struct schema_rule *rule, yyjs
     tt_err_init(&err);
     int r = evaluate(ctx, rule->rule, values, &value, &err);
     if (r == TT_ETOOLARGE) {
-        ctx->is_over = true;
-        refuse(ctx, rule, schema, path,
+        ctx->is_over_budget = true;
+        reject(ctx, rule, schema, path,
                TT_STR("validation failed due to running out of cost budget, no further validation "
                       "rules will be run"));
     } else if (r != TT_OK || value.type != TT_CEL_BOOL) {
         const char *text = tt_arena_printf(
             ctx->causes->arena, "%s evaluating rule: %.*s",
             r != TT_OK ? tt_err_cause(&err) : "non-boolean result",
-            TT_STR_ARG(tt_str_head(tt_json_mut_get_text(rule->says, "rule"), SHOWN_SIZE_MAX)));
-        refuse(ctx, rule, schema, path, tt_str_c(text != NULL ? text : "failed rule"));
+            TT_STR_ARG(tt_str_head(tt_json_mut_get_text(rule->source, "rule"), SHOWN_SIZE_MAX)));
+        reject(ctx, rule, schema, path, tt_str_c(text != NULL ? text : "failed rule"));
     } else if (!value.truth) {
-        refuse(ctx, rule, schema, path, message_of(ctx, rule, values));
+        reject(ctx, rule, schema, path, message_of(ctx, rule, values));
     }
 }
 
-static void judge_ruled(struct judging *ctx, const struct schema_ruled *ruled, yyjson_mut_val *val,
+static void evaluate_rule_set(struct evaluation *ctx, const struct schema_rule_set *set, yyjson_mut_val *val,
                         yyjson_mut_val *old, const struct tt_field_path *path)
 {
     bool is_same = old != NULL && tt_json_equal(val, old);
     const struct tt_cel_value before = tt_cel_json(old);
-    for (size_t i = 0; !ctx->is_over && i < ruled->count; i++) {
-        const struct schema_rule *rule = &ruled->items[i];
-        bool is_optional = yyjson_mut_get_bool(word(rule->says, "optionalOldSelf"));
+    for (size_t i = 0; !ctx->is_over_budget && i < set->count; i++) {
+        const struct schema_rule *rule = &set->items[i];
+        bool is_optional = yyjson_mut_get_bool(keyword(rule->source, "optionalOldSelf"));
         bool is_due = rule->is_transition ? old != NULL || is_optional : !is_same;
         const struct tt_cel_value values[VARIABLES] = {
             [SELF] = tt_cel_json(val),
@@ -296,47 +296,47 @@ static void judge_ruled(struct judging *ctx, const struct schema_ruled *ruled, y
                                                              .count = old != NULL}
                                      : before};
         if (rule->rule != NULL && is_due) {
-            judge_rule(ctx, rule, ruled->schema, values, path);
+            evaluate_rule(ctx, rule, set->schema, values, path);
         }
     }
 }
 
-static void spend(struct judging *ctx, uint64_t steps)
+static void spend(struct evaluation *ctx, uint64_t steps)
 {
     *ctx->work -= *ctx->work > steps ? steps : *ctx->work;
 }
 
 /* Finds a field of the old object. Tries the next field first, because the order is usually the
  * same. */
-static yyjson_mut_val *find_old_field(struct judging *ctx, yyjson_mut_obj_iter *at,
+static yyjson_mut_val *find_old_field(struct evaluation *ctx, yyjson_mut_obj_iter *at,
                                       struct tt_str name)
 {
-    enum { NAMES_A_STEP = 16 };
+    enum { NAMES_PER_STEP = 16 };
     yyjson_mut_val *next = yyjson_mut_obj_iter_next(at);
     if (next != NULL && tt_str_eq(tt_json_mut_str_of(next), name)) {
         return yyjson_mut_obj_iter_get_val(next);
     }
-    spend(ctx, 1 + at->max / NAMES_A_STEP);
+    spend(ctx, 1 + at->max / NAMES_PER_STEP);
     return *ctx->work > 0 ? yyjson_mut_obj_iter_getn(at, name.ptr, name.len) : NULL;
 }
 
-static void judge_fields(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static void walk_fields(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                          yyjson_mut_val *old, const struct tt_field_path *path)
 {
-    yyjson_mut_val *others = word(schema, "additionalProperties"), *key, *item;
+    yyjson_mut_val *others = keyword(schema, "additionalProperties"), *key, *item;
     yyjson_mut_obj_iter at = {.max = 0};
     size_t i, n;
     (void)yyjson_mut_obj_iter_init(old, &at); /* a NULL object has no fields */
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
         struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(key)};
-        yyjson_mut_val *own = tt_json_member(word(schema, "properties"), here.name);
+        yyjson_mut_val *own = tt_json_member(keyword(schema, "properties"), here.name);
         if (own == NULL && yyjson_mut_is_obj(others)) {
             own = others;
             here.is_key = path != NULL; /* format the path as a map key */
         }
         if (own != NULL) {
-            judge(ctx, own, item, old != NULL ? find_old_field(ctx, &at, here.name) : NULL, &here);
+            walk(ctx, own, item, old != NULL ? find_old_field(ctx, &at, here.name) : NULL, &here);
         }
     }
 }
@@ -357,7 +357,7 @@ static bool has_keys_of(yyjson_mut_val *a, yyjson_mut_val *b, yyjson_mut_val *ke
 
 /* Finds the old list item with the same keys. The search starts after the previous match, where the
  * item usually is. */
-static yyjson_mut_val *find_old(struct judging *ctx, yyjson_mut_arr_iter *at, yyjson_mut_val *old,
+static yyjson_mut_val *find_old(struct evaluation *ctx, yyjson_mut_arr_iter *at, yyjson_mut_val *old,
                                 yyjson_mut_val *item, yyjson_mut_val *keys)
 {
     for (size_t left = yyjson_mut_arr_size(old); left > 0 && *ctx->work > 0; left--) {
@@ -374,54 +374,54 @@ static yyjson_mut_val *find_old(struct judging *ctx, yyjson_mut_arr_iter *at, yy
     return NULL;
 }
 
-static void judge_items(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static void walk_items(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                         yyjson_mut_val *old, const struct tt_field_path *path)
 {
     bool is_map = tt_str_eq_c(tt_json_mut_get_text(schema, "x-kubernetes-list-type"), "map");
-    yyjson_mut_val *keys = word(schema, "x-kubernetes-list-map-keys"), *item;
-    yyjson_mut_val *items = word(schema, "items");
+    yyjson_mut_val *keys = keyword(schema, "x-kubernetes-list-map-keys"), *item;
+    yyjson_mut_val *items = keyword(schema, "items");
     struct tt_field_path here = {.parent = path};
     yyjson_mut_arr_iter at = {.idx = 0};
     size_t n;
     (void)yyjson_mut_arr_iter_init(old, &at); /* a NULL list is never iterated */
     yyjson_mut_arr_foreach(val, here.index, n, item)
     {
-        judge(ctx, items, item, is_map ? find_old(ctx, &at, old, item, keys) : NULL, &here);
+        walk(ctx, items, item, is_map ? find_old(ctx, &at, old, item, keys) : NULL, &here);
     }
 }
 
-static void judge(struct judging *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static void walk(struct evaluation *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                   yyjson_mut_val *old, const struct tt_field_path *path)
 {
-    const struct schema_ruled wanted = {.schema = schema};
-    if (ctx->is_over || val == NULL || yyjson_mut_is_null(val)) {
+    const struct schema_rule_set probe = {.schema = schema};
+    if (ctx->is_over_budget || val == NULL || yyjson_mut_is_null(val)) {
         return;
     }
     old = yyjson_mut_is_null(old) ? NULL : old;
-    const struct schema_ruled *ruled =
-        word(schema, RULES) != NULL
-            ? bsearch(&wanted, ctx->rules->items, ctx->rules->count, sizeof wanted, by_schema)
+    const struct schema_rule_set *set =
+        keyword(schema, RULES) != NULL
+            ? bsearch(&probe, ctx->rules->items, ctx->rules->count, sizeof probe, by_schema)
             : NULL;
-    if (ruled != NULL) {
-        judge_ruled(ctx, ruled, val, old, path);
+    if (set != NULL) {
+        evaluate_rule_set(ctx, set, val, old, path);
     }
     if (yyjson_mut_is_obj(val)) {
-        judge_fields(ctx, schema, val, old, path);
-    } else if (yyjson_mut_is_arr(val) && word(schema, "items") != NULL) {
-        judge_items(ctx, schema, val, old, path);
+        walk_fields(ctx, schema, val, old, path);
+    } else if (yyjson_mut_is_arr(val) && keyword(schema, "items") != NULL) {
+        walk_items(ctx, schema, val, old, path);
     }
 }
 
-void schema_rules_judge(struct tt_issues *causes, const struct schema_rules *rules,
+void schema_rules_evaluate(struct tt_issues *causes, const struct schema_rules *rules,
                         yyjson_mut_val *schema, yyjson_mut_val *val, yyjson_mut_val *old,
                         uint64_t *work)
 {
-    struct judging ctx = {.causes = causes, .rules = rules, .work = work};
+    struct evaluation ctx = {.causes = causes, .rules = rules, .work = work};
     if (rules->count == 0) {
         return;
     }
-    judge(&ctx, schema, val, old, NULL);
-    if (*work == 0 && !ctx.is_over) { /* the search for an old value may have been cut short */
+    walk(&ctx, schema, val, old, NULL);
+    if (*work == 0 && !ctx.is_over_budget) { /* the search for an old value may have been cut short */
         tt_issues_add(causes, TT_ISSUE_TOO_MANY, TT_STR("<nil>"),
                       "Too many: the validation rules exceed the cost budget of one object");
     }
@@ -429,24 +429,24 @@ void schema_rules_judge(struct tt_issues *causes, const struct schema_rules *rul
 
 /* ---- CRD validation ---- */
 
-struct looking {
+struct field_check {
     yyjson_mut_val *schema; /* schema of `self` */
     bool is_root;           /* apiVersion, kind and metadata are implicit */
     struct tt_str missing;  /* first undefined field; "" if none */
 };
 
-static bool look_at_path(void *ctx, const struct tt_str *names, size_t count)
+static bool check_field_defined(void *ctx, const struct tt_str *names, size_t count)
 {
     static const char *const own[] = {"apiVersion", "kind", "metadata"};
-    struct looking *looking = ctx;
-    for (size_t i = 0; looking->is_root && count > 0 && i < sizeof own / sizeof own[0]; i++) {
+    struct field_check *field_check = ctx;
+    for (size_t i = 0; field_check->is_root && count > 0 && i < sizeof own / sizeof own[0]; i++) {
         if (tt_str_eq_c(names[0], own[i])) {
             return true;
         }
     }
     for (size_t i = 1; i <= count; i++) {
-        if (find_schema(looking->schema, names, i) == NULL) {
-            looking->missing = names[i - 1];
+        if (find_schema(field_check->schema, names, i) == NULL) {
+            field_check->missing = names[i - 1];
             return false;
         }
     }
@@ -455,11 +455,11 @@ static bool look_at_path(void *ctx, const struct tt_str *names, size_t count)
 
 /* Compiles and type-checks an expression. Returns an error message in the arena, or "" if it is
  * valid. An unsupported function is not an error; schema_rules_unenforced reports it. */
-static const char *find_fault(struct tt_arena *arena, struct looking *looking, struct tt_str text,
-                              enum tt_cel_type wanted, struct tt_cel **ret_cel)
+static const char *check_expression(struct tt_arena *arena, struct field_check *field_check, struct tt_str text,
+                              enum tt_cel_type expected, struct tt_cel **ret_cel)
 {
     struct tt_err err;
-    const char *fault = "";
+    const char *error = "";
     tt_err_init(&err);
     *ret_cel = NULL;
     int r = compile(arena, text, ret_cel, &err);
@@ -467,14 +467,14 @@ static const char *find_fault(struct tt_arena *arena, struct looking *looking, s
         *ret_cel = NULL;
     } else if (r != TT_OK) {
         *ret_cel = NULL;
-        fault = tt_arena_printf(arena, "compilation failed: %s", tt_err_cause(&err));
-    } else if (!tt_cel_may_be(*ret_cel, wanted)) {
-        fault = wanted == TT_CEL_BOOL ? "must evaluate to a bool" : "must evaluate to a string";
-    } else if (!tt_cel_each_path(*ret_cel, SELF, look_at_path, looking)) {
-        fault = tt_arena_printf(arena, "compilation failed: ERROR: undefined field '%.*s'",
-                                TT_STR_ARG(tt_str_head(looking->missing, SHOWN_SIZE_MAX)));
+        error = tt_arena_printf(arena, "compilation failed: %s", tt_err_cause(&err));
+    } else if (!tt_cel_may_be(*ret_cel, expected)) {
+        error = expected == TT_CEL_BOOL ? "must evaluate to a bool" : "must evaluate to a string";
+    } else if (!tt_cel_each_path(*ret_cel, SELF, check_field_defined, field_check)) {
+        error = tt_arena_printf(arena, "compilation failed: ERROR: undefined field '%.*s'",
+                                TT_STR_ARG(tt_str_head(field_check->missing, SHOWN_SIZE_MAX)));
     }
-    return fault != NULL ? fault : "the expression is too large";
+    return error != NULL ? error : "the expression is too large";
 }
 
 /* Reports whether path names a field, relative to the value that the rule validates. */
@@ -487,79 +487,79 @@ static bool is_field_path(yyjson_mut_val *schema, struct tt_str path)
     return schema != NULL;
 }
 
-static void check_words(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *says,
+static void check_rule_fields(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *source,
                         const struct tt_field_path *path)
 {
-    struct tt_str message = tt_str_trim(tt_json_mut_get_text(says, "message"));
-    struct tt_str field = tt_json_mut_get_text(says, "fieldPath");
+    struct tt_str message = tt_str_trim(tt_json_mut_get_text(source, "message"));
+    struct tt_str field = tt_json_mut_get_text(source, "fieldPath");
     if (tt_str_find(message, '\n') >= 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "message",
                    "Invalid value: %s: message must not contain line breaks",
-                   rule_show(ctx, word(says, "message")));
+                   rule_format_value(ctx, keyword(source, "message")));
     } else if (message.len == 0 &&
-               tt_str_find(tt_str_trim(tt_json_mut_get_text(says, "rule")), '\n') >= 0) {
+               tt_str_find(tt_str_trim(tt_json_mut_get_text(source, "rule")), '\n') >= 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "message",
                    "Required value: message must be specified if rule contains line breaks");
     }
     if (field.len > 0 && !is_field_path(schema, field)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "fieldPath",
                    "Invalid value: %s: fieldPath must be a valid path",
-                   rule_show(ctx, word(says, "fieldPath")));
+                   rule_format_value(ctx, keyword(source, "fieldPath")));
     }
 }
 
-static void check_rule(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *says,
-                       bool is_matched, const struct tt_field_path *path)
+static void check_rule(struct rule_check *ctx, yyjson_mut_val *schema, yyjson_mut_val *source,
+                       bool is_correlatable, const struct tt_field_path *path)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
     const struct tt_field_path *at = path->parent->parent; /* path of the schema node */
-    struct looking looking = {.schema = schema,
+    struct field_check field_check = {.schema = schema,
                               .is_root = at != NULL && tt_str_eq_c(at->name, "openAPIV3Schema")};
-    struct tt_str message = tt_json_mut_get_text(says, "messageExpression");
+    struct tt_str message = tt_json_mut_get_text(source, "messageExpression");
     struct tt_cel *rule, *unused;
-    const char *fault =
-        find_fault(arena, &looking, tt_json_mut_get_text(says, "rule"), TT_CEL_BOOL, &rule);
+    const char *error =
+        check_expression(arena, &field_check, tt_json_mut_get_text(source, "rule"), TT_CEL_BOOL, &rule);
     bool is_transition = rule != NULL && uses_old(rule);
-    if (fault[0] != '\0') {
+    if (error[0] != '\0') {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "rule", "Invalid value: %s: %s",
-                   rule_show(ctx, word(says, "rule")), fault);
-    } else if (is_transition && !is_matched) {
+                   rule_format_value(ctx, keyword(source, "rule")), error);
+    } else if (is_transition && !is_correlatable) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "rule",
                    "Invalid value: %s: oldSelf cannot be used on the uncorrelatable portion of the "
                    "schema",
-                   rule_show(ctx, word(says, "rule")));
-    } else if (rule != NULL && !is_transition && word(says, "optionalOldSelf") != NULL) {
+                   rule_format_value(ctx, keyword(source, "rule")));
+    } else if (rule != NULL && !is_transition && keyword(source, "optionalOldSelf") != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "optionalOldSelf",
                    "Invalid value: %s: may not be set if oldSelf is not used in rule",
-                   rule_show(ctx, word(says, "optionalOldSelf")));
+                   rule_format_value(ctx, keyword(source, "optionalOldSelf")));
     }
-    fault = message.len > 0 ? find_fault(arena, &looking, message, TT_CEL_STRING, &unused) : "";
-    if (fault[0] != '\0') {
+    error = message.len > 0 ? check_expression(arena, &field_check, message, TT_CEL_STRING, &unused) : "";
+    if (error[0] != '\0') {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "messageExpression", "Invalid value: %s: %s",
-                   rule_show(ctx, word(says, "messageExpression")), fault);
+                   rule_format_value(ctx, keyword(source, "messageExpression")), error);
     }
-    check_words(ctx, schema, says, path);
+    check_rule_fields(ctx, schema, source, path);
 }
 
-void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_matched,
+void schema_rules_check(struct rule_check *ctx, yyjson_mut_val *schema, bool is_correlatable,
                         const struct tt_field_path *path)
 {
     const struct tt_field_path list = {.parent = path, .name = TT_STR(RULES)};
     struct tt_field_path here = {.parent = &list};
-    yyjson_mut_val *says;
+    yyjson_mut_val *source;
     size_t n;
-    yyjson_mut_arr_foreach(word(schema, RULES), here.index, n, says)
+    yyjson_mut_arr_foreach(keyword(schema, RULES), here.index, n, source)
     {
-        check_rule(ctx, schema, says, is_matched, &here);
+        check_rule(ctx, schema, source, is_correlatable, &here);
     }
 }
 
-struct tt_str schema_rules_unchecked(yyjson_mut_val *val)
+struct tt_str schema_rules_unenforced(yyjson_mut_val *val)
 {
     struct tt_str found = TT_STR("");
     size_t i, n;
     yyjson_mut_val *key, *item;
-    yyjson_mut_arr_foreach(word(val, RULES), i, n, item)
+    yyjson_mut_arr_foreach(keyword(val, RULES), i, n, item)
     {
         TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
         struct tt_cel *unused;
@@ -569,11 +569,11 @@ struct tt_str schema_rules_unchecked(yyjson_mut_val *val)
     }
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
-        found = found.len > 0 ? found : schema_rules_unchecked(item);
+        found = found.len > 0 ? found : schema_rules_unenforced(item);
     }
     yyjson_mut_arr_foreach(val, i, n, item)
     {
-        found = found.len > 0 ? found : schema_rules_unchecked(item);
+        found = found.len > 0 ? found : schema_rules_unenforced(item);
     }
     return found;
 }

@@ -1,6 +1,6 @@
 #include "model/crd/conversion.h"
 
-static const char *const of_clients[] = {"labels", "annotations"}; /* metadata that a conversion may change */
+static const char *const client_metadata[] = {"labels", "annotations"}; /* metadata that a conversion may change */
 
 static bool is_head(yyjson_mut_val *key)
 {
@@ -9,7 +9,7 @@ static bool is_head(yyjson_mut_val *key)
            tt_str_eq_c(name, "metadata");
 }
 
-bool tt_versions_in(struct tt_str stored)
+bool tt_versions_present(struct tt_str stored)
 {
     return tt_str_find_str(stored, TT_STR(",\"" TT_VERSIONS_MEMBER "\":{")) >= 0;
 }
@@ -19,7 +19,7 @@ yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
 {
     uint32_t splice = 0;
     yyjson_doc *doc = NULL;
-    if (kind->schema != NULL && tt_versions_in(stored)) {
+    if (kind->schema != NULL && tt_versions_present(stored)) {
         stored = tt_object_text(kind, arena, stored, UINT64_MAX, &splice);
     }
     return stored.len > 0 && tt_json_read(arena, stored, &doc, NULL) == TT_OK
@@ -36,8 +36,8 @@ static yyjson_mut_val *take_content(yyjson_mut_doc *doc, yyjson_mut_val *root)
     yyjson_mut_obj_iter members;
     bool ok = content != NULL && yyjson_mut_obj_add_val(doc, content, "metadata", metadata);
     for (size_t i = 0; ok && i < 2; i++) {
-        yyjson_mut_val *value = yyjson_mut_obj_remove_key(own, of_clients[i]);
-        ok = value == NULL || yyjson_mut_obj_add_val(doc, metadata, of_clients[i], value);
+        yyjson_mut_val *value = yyjson_mut_obj_remove_key(own, client_metadata[i]);
+        ok = value == NULL || yyjson_mut_obj_add_val(doc, metadata, client_metadata[i], value);
     }
     (void)yyjson_mut_obj_iter_init(root, &members);
     while (ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL) {
@@ -57,8 +57,8 @@ static bool put_content(yyjson_mut_doc *doc, yyjson_mut_val *root, yyjson_mut_va
     yyjson_mut_obj_iter members;
     bool ok = true;
     for (size_t i = 0; ok && i < 2; i++) {
-        yyjson_mut_val *value = yyjson_mut_obj_remove_key(metadata, of_clients[i]);
-        ok = value == NULL || yyjson_mut_obj_add_val(doc, own, of_clients[i], value);
+        yyjson_mut_val *value = yyjson_mut_obj_remove_key(metadata, client_metadata[i]);
+        ok = value == NULL || yyjson_mut_obj_add_val(doc, own, client_metadata[i], value);
     }
     (void)yyjson_mut_obj_iter_init(content, &members);
     while (ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL) {
@@ -74,13 +74,13 @@ bool tt_versions_take(struct tt_object *object)
 {
     yyjson_mut_val *versions = yyjson_mut_obj_remove_key(object->root, TT_VERSIONS_MEMBER);
     struct tt_str stored = tt_json_mut_get_str(object->root, "apiVersion");
-    struct tt_str wanted = object->kind->api_version;
-    yyjson_mut_val *content = tt_json_member(versions, wanted);
+    struct tt_str requested = object->kind->api_version;
+    yyjson_mut_val *content = tt_json_member(versions, requested);
     object->versions = versions;
-    if (content == NULL || tt_str_eq(stored, wanted)) {
+    if (content == NULL || tt_str_eq(stored, requested)) {
         return true;
     }
-    (void)tt_json_remove(versions, wanted);
+    (void)tt_json_remove(versions, requested);
     yyjson_mut_val *other = take_content(object->doc, object->root);
     return other != NULL && tt_json_put(object->doc, versions, stored, other) &&
            put_content(object->doc, object->root, content);
@@ -96,7 +96,7 @@ bool tt_versions_put(struct tt_object *object, const struct tt_object *other)
            tt_json_put(object->doc, object->versions, other->kind->api_version, content);
 }
 
-bool tt_versions_same(const struct tt_object *a, const struct tt_object *b)
+bool tt_versions_equal(const struct tt_object *a, const struct tt_object *b)
 {
     size_t i, n;
     yyjson_mut_val *key, *value;
@@ -108,9 +108,9 @@ bool tt_versions_same(const struct tt_object *a, const struct tt_object *b)
     }
     for (i = 0; i < 2; i++) {
         yyjson_mut_val *one =
-            yyjson_mut_obj_get(yyjson_mut_obj_get(a->root, "metadata"), of_clients[i]);
+            yyjson_mut_obj_get(yyjson_mut_obj_get(a->root, "metadata"), client_metadata[i]);
         yyjson_mut_val *other =
-            yyjson_mut_obj_get(yyjson_mut_obj_get(b->root, "metadata"), of_clients[i]);
+            yyjson_mut_obj_get(yyjson_mut_obj_get(b->root, "metadata"), client_metadata[i]);
         same =
             same && (one == other || (one != NULL && other != NULL && tt_json_equal(one, other)));
     }

@@ -16,7 +16,7 @@
 #define TT_VERSIONS_MEMBER "tutti.dev/versions"
 
 /* Reports whether stored JSON may contain TT_VERSIONS_MEMBER. False positives are possible. */
-bool tt_versions_in(struct tt_str stored);
+bool tt_versions_present(struct tt_str stored);
 /* Parses stored JSON into the arena, converted to the version of kind, for use by selectors.
  * Returns the root, or NULL if the JSON cannot be parsed. */
 yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
@@ -29,6 +29,6 @@ bool tt_versions_take(struct tt_object *object) TT_MUST_USE;
 bool tt_versions_put(struct tt_object *object, const struct tt_object *other) TT_MUST_USE;
 /* Reports whether two objects are equal, ignoring kind, apiVersion and all metadata except labels
  * and annotations. */
-bool tt_versions_same(const struct tt_object *a, const struct tt_object *b);
+bool tt_versions_equal(const struct tt_object *a, const struct tt_object *b);
 
 #endif

@@ -11,7 +11,7 @@
 
 enum {
     VERSIONS_MAX = 64,
-    OWN_FIELDS = 3, /* apiVersion, kind, metadata */
+    IMPLICIT_FIELDS = 3, /* apiVersion, kind, metadata */
     SCRATCH_SIZE_MAX = 64 << 20,
 };
 
@@ -35,23 +35,23 @@ static const struct {
     {"boolean", {.kind = TT_TYPE_BOOL, .by_schema = true}},
 };
 static const struct tt_type int_or_string = {.kind = TT_TYPE_INT_OR_STRING, .by_schema = true};
-static const struct tt_type anything = {.kind = TT_TYPE_ANY, .by_schema = true};
+static const struct tt_type any_type = {.kind = TT_TYPE_ANY, .by_schema = true};
 
 static int define_type(struct definer *d, yyjson_mut_val *schema, const struct tt_type **ret);
 
-static int full(struct definer *d)
+static int fail_too_large(struct definer *d)
 {
     return TT_FAIL(d->err, TT_ETOOLARGE, "the schemas exceed %d MiB", UNIT_SIZE_MAX >> 20);
 }
 
-static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+static yyjson_mut_val *keyword(yyjson_mut_val *schema, const char *name)
 {
     return yyjson_mut_obj_get(schema, name);
 }
 
 static bool is_on(yyjson_mut_val *schema, const char *name)
 {
-    return yyjson_mut_get_bool(word(schema, name));
+    return yyjson_mut_get_bool(keyword(schema, name));
 }
 
 /* Converts a JSON array of strings to a list. The strings are borrowed from the parsed CRD. */
@@ -66,7 +66,7 @@ static int list_of(struct definer *d, yyjson_mut_val *list, const struct tt_str 
     struct tt_str *copy =
         count < UINT16_MAX ? tt_arena_alloc(d->unit->arena, count * sizeof *copy) : NULL;
     if (copy == NULL) {
-        return full(d);
+        return fail_too_large(d);
     }
     yyjson_mut_arr_foreach(list, i, n, item)
     {
@@ -89,7 +89,7 @@ static int define_default(struct definer *d, yyjson_mut_val *fallback, struct tt
     tt_buf_init(&text, UNIT_SIZE_MAX);
     tt_json_mut_write(&text, fallback);
     int r =
-        tt_buf_ok(&text) ? tt_json_read(d->unit->arena, tt_buf_view(&text), &doc, d->err) : full(d);
+        tt_buf_ok(&text) ? tt_json_read(d->unit->arena, tt_buf_view(&text), &doc, d->err) : fail_too_large(d);
     field->default_value = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }
@@ -107,9 +107,9 @@ static int define_field(struct definer *d, struct tt_str name, yyjson_mut_val *s
                      : tt_str_eq_c(list, "set") ? TT_LIST_SET
                                                 : TT_LIST_ATOMIC,
     };
-    int r = list_of(d, word(schema, "x-kubernetes-list-map-keys"), &field->list_keys,
+    int r = list_of(d, keyword(schema, "x-kubernetes-list-map-keys"), &field->list_keys,
                     &field->list_key_count);
-    r = r == TT_OK ? define_default(d, word(schema, "default"), field) : r;
+    r = r == TT_OK ? define_default(d, keyword(schema, "default"), field) : r;
     return r == TT_OK ? define_type(d, schema, &field->type) : r;
 }
 
@@ -120,7 +120,7 @@ static const struct tt_type *string_type(void)
 
 /* Fills in apiVersion, kind and metadata, which every resource has regardless of its schema.
  * Returns their count. */
-static uint32_t own_fields(const struct definer *d, struct tt_field fields[OWN_FIELDS])
+static uint32_t implicit_fields(const struct definer *d, struct tt_field fields[IMPLICIT_FIELDS])
 {
     fields[0] = (struct tt_field){.name = TT_STR("apiVersion"),
                                   .type = string_type(),
@@ -135,31 +135,31 @@ static uint32_t own_fields(const struct definer *d, struct tt_field fields[OWN_F
                                   .type = d->metadata,
                                   .doc = TT_STR("Standard object's metadata."),
                                   .pointer = true};
-    return OWN_FIELDS;
+    return IMPLICIT_FIELDS;
 }
 
-static bool is_own_field(struct tt_str name)
+static bool is_implicit_field(struct tt_str name)
 {
     return tt_str_eq_c(name, "apiVersion") || tt_str_eq_c(name, "kind") ||
            tt_str_eq_c(name, "metadata");
 }
 
 /* Defines an object type. is_resource adds apiVersion, kind and metadata. */
-static int define_object(struct definer *d, yyjson_mut_val *schema, bool is_whole,
+static int define_object(struct definer *d, yyjson_mut_val *schema, bool is_resource,
                          struct tt_type *type)
 {
-    yyjson_mut_val *properties = word(schema, "properties"), *key, *item;
-    size_t size = yyjson_mut_obj_size(properties) + OWN_FIELDS, i, n;
+    yyjson_mut_val *properties = keyword(schema, "properties"), *key, *item;
+    size_t size = yyjson_mut_obj_size(properties) + IMPLICIT_FIELDS, i, n;
     struct tt_field *fields =
         size < UINT16_MAX / 2 ? tt_arena_alloc(d->unit->arena, size * sizeof *fields) : NULL;
     if (fields == NULL) {
-        return full(d);
+        return fail_too_large(d);
     }
-    uint32_t count = is_whole ? own_fields(d, fields) : 0;
+    uint32_t count = is_resource ? implicit_fields(d, fields) : 0;
     yyjson_mut_obj_foreach(properties, i, n, key, item)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        if (is_whole && is_own_field(name)) {
+        if (is_resource && is_implicit_field(name)) {
             continue;
         }
         int r = define_field(d, name, item, &fields[count]);
@@ -173,18 +173,18 @@ static int define_object(struct definer *d, yyjson_mut_val *schema, bool is_whol
     type->keeps_unknown = is_on(schema, "x-kubernetes-preserve-unknown-fields");
     type->fields = fields;
     type->field_count = count;
-    return kinds_type_index(d->unit->arena, type) ? TT_OK : full(d);
+    return kinds_type_index(d->unit->arena, type) ? TT_OK : fail_too_large(d);
 }
 
 static int define_container(struct definer *d, yyjson_mut_val *schema, struct tt_type *type)
 {
-    yyjson_mut_val *others = word(schema, "additionalProperties");
+    yyjson_mut_val *others = keyword(schema, "additionalProperties");
     int r = TT_OK;
     if (type->kind == TT_TYPE_LIST) {
-        r = define_type(d, word(schema, "items"), &type->item);
+        r = define_type(d, keyword(schema, "items"), &type->item);
     } else if (yyjson_mut_is_obj(others) || yyjson_mut_get_bool(others)) {
         type->kind = TT_TYPE_MAP;
-        type->item = &anything;
+        type->item = &any_type;
         r = yyjson_mut_is_obj(others) ? define_type(d, others, &type->item) : TT_OK;
     } else {
         return define_object(d, schema, is_on(schema, "x-kubernetes-embedded-resource"), type);
@@ -207,12 +207,12 @@ static int define_type(struct definer *d, yyjson_mut_val *schema, const struct t
         }
     }
     if (name.len == 0) {
-        *ret = &anything;
+        *ret = &any_type;
         return TT_OK;
     }
     struct tt_type *type = tt_arena_alloc(d->unit->arena, sizeof *type);
     if (type == NULL) {
-        return full(d);
+        return fail_too_large(d);
     }
     *type = (struct tt_type){.kind = tt_str_eq_c(name, "array") ? TT_TYPE_LIST : TT_TYPE_OBJECT,
                              .by_schema = true};
@@ -259,7 +259,7 @@ static int define_columns(struct definer *d, struct tt_kind *kind, yyjson_mut_va
     struct tt_column *columns =
         count < UINT16_MAX ? tt_arena_alloc(d->unit->arena, (count + 1) * sizeof *columns) : NULL;
     if (columns == NULL) {
-        return full(d);
+        return fail_too_large(d);
     }
     columns[0] = (struct tt_column){.name = TT_STR("Name"),
                                     .type = TT_STR("string"),
@@ -284,12 +284,12 @@ static int define_columns(struct definer *d, struct tt_kind *kind, yyjson_mut_va
 static int define_subresources(struct definer *d, struct tt_kind *kind, yyjson_mut_val *sub)
 {
     struct tt_subresource *list = tt_arena_alloc(d->unit->arena, 2 * sizeof *list);
-    yyjson_mut_val *scale = word(sub, "scale");
+    yyjson_mut_val *scale = keyword(sub, "scale");
     if (list == NULL) {
-        return full(d);
+        return fail_too_large(d);
     }
     kind->subresources = list;
-    kind->has_status = word(sub, "status") != NULL;
+    kind->has_status = keyword(sub, "status") != NULL;
     if (kind->has_status) {
         list[kind->subresource_count++] =
             (struct tt_subresource){.name = TT_STR("status"), .verbs = TT_STR("get,patch,update")};
@@ -315,7 +315,7 @@ static int define_selectors(struct definer *d, struct tt_kind *kind, yyjson_mut_
     struct tt_str *paths =
         count < 64 ? tt_arena_alloc(d->unit->arena, (count + 2) * sizeof *paths) : NULL;
     if (paths == NULL) {
-        return full(d);
+        return fail_too_large(d);
     }
     paths[0] = TT_STR("metadata.name");
     paths[1] = TT_STR("metadata.namespace");
@@ -340,7 +340,7 @@ static struct tt_str lower(struct definer *d, struct tt_str text)
 
 static void define_names(struct definer *d, struct tt_kind *kind)
 {
-    yyjson_mut_val *names = word(d->spec, "names");
+    yyjson_mut_val *names = keyword(d->spec, "names");
     struct tt_arena *arena = d->unit->arena;
     kind->group = tt_json_mut_get_text(d->spec, "group");
     kind->kind = tt_json_mut_get_text(names, "kind");
@@ -362,11 +362,11 @@ static void define_names(struct definer *d, struct tt_kind *kind)
 
 static int define_kind(struct definer *d, yyjson_mut_val *version, struct tt_kind *kind)
 {
-    yyjson_mut_val *names = word(d->spec, "names");
+    yyjson_mut_val *names = keyword(d->spec, "names");
     yyjson_mut_val *schema = tt_json_mut_get(version, "schema.openAPIV3Schema");
     struct tt_type *type = tt_arena_alloc(d->unit->arena, sizeof *type);
     if (type == NULL) {
-        return full(d);
+        return fail_too_large(d);
     }
     *type = (struct tt_type){.kind = TT_TYPE_OBJECT, .by_schema = true};
     *kind = (struct tt_kind){
@@ -387,18 +387,18 @@ static int define_kind(struct definer *d, yyjson_mut_val *version, struct tt_kin
     int r = define_object(d, schema, true, type);
     r = r != TT_OK
             ? r
-            : list_of(d, word(names, "shortNames"), &kind->short_names, &kind->short_name_count);
+            : list_of(d, keyword(names, "shortNames"), &kind->short_names, &kind->short_name_count);
     r = r != TT_OK
             ? r
-            : list_of(d, word(names, "categories"), &kind->categories, &kind->category_count);
-    r = r != TT_OK ? r : define_columns(d, kind, word(version, "additionalPrinterColumns"));
-    r = r != TT_OK ? r : define_subresources(d, kind, word(version, "subresources"));
-    return r != TT_OK ? r : define_selectors(d, kind, word(version, "selectableFields"));
+            : list_of(d, keyword(names, "categories"), &kind->categories, &kind->category_count);
+    r = r != TT_OK ? r : define_columns(d, kind, keyword(version, "additionalPrinterColumns"));
+    r = r != TT_OK ? r : define_subresources(d, kind, keyword(version, "subresources"));
+    return r != TT_OK ? r : define_selectors(d, kind, keyword(version, "selectableFields"));
 }
 
-static void settle_conversion(struct definer *d, struct tt_kind *kind)
+static void define_conversion(struct definer *d, struct tt_kind *kind)
 {
-    yyjson_mut_val *conversion = word(d->spec, "conversion");
+    yyjson_mut_val *conversion = keyword(d->spec, "conversion");
     size_t size = d->unit->kind_count * sizeof(struct tt_kind *);
     struct tt_kind **siblings = tt_arena_alloc(d->unit->arena, size + 1);
     if (siblings == NULL) {
@@ -409,7 +409,7 @@ static void settle_conversion(struct definer *d, struct tt_kind *kind)
     kind->siblings = (const struct tt_kind *const *)siblings;
     kind->sibling_count = d->unit->kind_count;
     kind->conversion = tt_str_eq_c(tt_json_mut_get_text(conversion, "strategy"), "Webhook")
-                           ? word(conversion, "webhook")
+                           ? keyword(conversion, "webhook")
                            : NULL;
 }
 
@@ -418,31 +418,31 @@ static int define_versions(struct definer *d)
     size_t i, n;
     yyjson_mut_val *version;
     int r = TT_OK;
-    yyjson_mut_arr_foreach(word(d->spec, "versions"), i, n, version)
+    yyjson_mut_arr_foreach(keyword(d->spec, "versions"), i, n, version)
     {
         if (!is_on(version, "served") || r != TT_OK) {
             continue;
         }
         struct schema_kind *whole = tt_arena_alloc(d->unit->arena, sizeof *whole);
         if (whole == NULL || d->unit->kind_count == VERSIONS_MAX) {
-            return full(d);
+            return fail_too_large(d);
         }
         r = define_kind(d, version, &whole->kind);
-        if (r == TT_OK && !schema_rules_read(d->unit->arena, whole->kind.schema, &whole->rules)) {
-            r = full(d);
+        if (r == TT_OK && !schema_rules_compile(d->unit->arena, whole->kind.schema, &whole->rules)) {
+            r = fail_too_large(d);
         }
         d->unit->kinds[d->unit->kind_count++] = &whole->kind;
     }
     for (size_t k = 0; k < d->unit->kind_count; k++) {
-        settle_conversion(d, d->unit->kinds[k]);
+        define_conversion(d, d->unit->kinds[k]);
     }
     /* Code that iterates over all objects needs one primary version of each kind, even if the
      * storage version is not served. */
-    bool has_first = false;
+    bool has_primary = false;
     for (size_t k = 0; k < d->unit->kind_count; k++) {
-        has_first |= !d->unit->kinds[k]->is_other_version;
+        has_primary |= !d->unit->kinds[k]->is_other_version;
     }
-    if (!has_first && d->unit->kind_count > 0) {
+    if (!has_primary && d->unit->kind_count > 0) {
         d->unit->kinds[0]->is_other_version = false;
     }
     return r;
@@ -455,21 +455,21 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
     TT_AUTO(tt_arena) scratch = tt_arena_new(64 << 10, SCRATCH_SIZE_MAX);
     struct kinds_unit *unit = kinds_unit_new(VERSIONS_MAX, VERSIONS_MAX);
     struct definer d = {.unit = unit, .metadata = metadata, .err = err};
-    int r = tt_json_parse(scratch, definition->json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    int r = tt_json_parse(scratch, definition->json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     if (r == TT_OK) {
         yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
         tt_renames_convert(root, TT_SPELLING_CURRENT);
         yyjson_mut_doc *own = tt_json_new(unit->arena);
-        d.spec = own != NULL ? tt_json_copy(own, word(root, "spec")) : NULL;
+        d.spec = own != NULL ? tt_json_copy(own, keyword(root, "spec")) : NULL;
         d.fingerprint = kinds_fingerprint(0, definition->json);
         d.revision = tt_json_mut_get(root, "metadata.deletionTimestamp") ? 0 : definition->revision;
-        r = d.spec != NULL ? TT_OK : full(&d);
+        r = d.spec != NULL ? TT_OK : fail_too_large(&d);
     }
     if (r == TT_OK) {
         r = define_versions(&d);
     }
     if (r == TT_OK && d.is_full) {
-        r = full(&d);
+        r = fail_too_large(&d);
     }
     if (r != TT_OK) {
         kinds_unit_free(unit);

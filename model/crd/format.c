@@ -72,7 +72,7 @@ static bool is_hex(char c)
 
 /* Reports whether text matches mask, in which x is any hex digit and other characters are
  * literal. */
-static bool fits(struct tt_str text, const char *mask)
+static bool matches_mask(struct tt_str text, const char *mask)
 {
     bool ok = text.len == strlen(mask);
     for (size_t i = 0; ok && i < text.len; i++) {
@@ -83,13 +83,13 @@ static bool fits(struct tt_str text, const char *mask)
 
 static bool is_uuid(struct tt_str text)
 {
-    return fits(text, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx") ||
-           fits(text, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx");
+    return matches_mask(text, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx") ||
+           matches_mask(text, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx");
 }
 
 static bool is_mac(struct tt_str text)
 {
-    return fits(text, "xx:xx:xx:xx:xx:xx") || fits(text, "xx-xx-xx-xx-xx-xx");
+    return matches_mask(text, "xx:xx:xx:xx:xx:xx") || matches_mask(text, "xx-xx-xx-xx-xx-xx");
 }
 
 static bool is_hostname_part(struct tt_str part)
@@ -177,7 +177,7 @@ bool schema_format_check(struct tt_str format, struct tt_str text)
     return true;
 }
 
-bool schema_format_is_checked(struct tt_str format)
+bool schema_format_is_known(struct tt_str format)
 {
     for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
         if (tt_str_eq_c(format, formats[i].name)) {

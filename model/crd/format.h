@@ -11,6 +11,6 @@
 bool schema_format_check(struct tt_str format, struct tt_str text);
 /* Reports whether the format is known. schema_format_check accepts every string for an unknown
  * format. */
-bool schema_format_is_checked(struct tt_str format);
+bool schema_format_is_known(struct tt_str format);
 
 #endif

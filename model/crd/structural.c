@@ -7,39 +7,39 @@
 #include "model/crd/cel_rules.h"
 #include "model/crd/validate.h"
 
-struct checking {
+struct checker {
     struct rule_check rule; /* causes and arena */
     uint64_t work;          /* remaining budget for validating defaults */
     bool is_junctor;        /* inside allOf, anyOf, oneOf or not */
-    bool is_unmatched;      /* inside a list that has no map keys */
+    bool is_uncorrelatable;      /* inside a list that has no map keys */
 };
 
-static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path);
+static void check(struct checker *ctx, yyjson_mut_val *schema, const struct tt_field_path *path);
 
-static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+static yyjson_mut_val *keyword(yyjson_mut_val *schema, const char *name)
 {
     return yyjson_mut_obj_get(schema, name);
 }
 
 static bool is_on(yyjson_mut_val *schema, const char *name)
 {
-    return yyjson_mut_get_bool(word(schema, name));
+    return yyjson_mut_get_bool(keyword(schema, name));
 }
 
-static void forbid(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path,
+static void forbid(struct checker *ctx, yyjson_mut_val *schema, const struct tt_field_path *path,
                    const char *name, const char *why)
 {
-    if (word(schema, name) != NULL) {
+    if (keyword(schema, name) != NULL) {
         rule_cause(&ctx->rule, TT_ISSUE_FORBIDDEN, path, name, "Forbidden: %s", why);
     }
 }
 
 /* Rejects keywords that a structural schema cannot have, or that are not allowed inside a
  * junctor. */
-static void check_words(struct checking *ctx, yyjson_mut_val *schema,
+static void check_keywords(struct checker *ctx, yyjson_mut_val *schema,
                         const struct tt_field_path *path)
 {
-    static const char *const never[] = {"$ref",           "$schema",      "id",
+    static const char *const unsupported[] = {"$ref",           "$schema",      "id",
                                         "definitions",    "dependencies", "patternProperties",
                                         "additionalItems"};
     static const char *const outside[] = {"default",
@@ -48,8 +48,8 @@ static void check_words(struct checking *ctx, yyjson_mut_val *schema,
                                           "x-kubernetes-preserve-unknown-fields",
                                           "x-kubernetes-embedded-resource",
                                           "x-kubernetes-validations"};
-    for (size_t i = 0; i < sizeof never / sizeof never[0]; i++) {
-        forbid(ctx, schema, path, never[i], "is not supported");
+    for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
+        forbid(ctx, schema, path, unsupported[i], "is not supported");
     }
     for (size_t i = 0; ctx->is_junctor && i < sizeof outside / sizeof outside[0]; i++) {
         forbid(ctx, schema, path, outside[i], "must not be set within a junctor, to be structural");
@@ -59,18 +59,18 @@ static void check_words(struct checking *ctx, yyjson_mut_val *schema,
                    "Forbidden: uniqueItems cannot be set to true since the runtime complexity "
                    "becomes quadratic");
     }
-    if (word(schema, "properties") != NULL && word(schema, "additionalProperties") != NULL) {
+    if (keyword(schema, "properties") != NULL && keyword(schema, "additionalProperties") != NULL) {
         rule_cause(&ctx->rule, TT_ISSUE_FORBIDDEN, path, "additionalProperties",
                    "Forbidden: additionalProperties and properties are mutual exclusive");
     }
 }
 
-static void check_type(struct checking *ctx, yyjson_mut_val *schema,
+static void check_type(struct checker *ctx, yyjson_mut_val *schema,
                        const struct tt_field_path *path)
 {
     static const char *const types[] = {"array",  "boolean", "integer",
                                         "number", "object",  "string"};
-    struct tt_str type = tt_json_mut_str_of(word(schema, "type"));
+    struct tt_str type = tt_json_mut_str_of(keyword(schema, "type"));
     bool is_free = is_on(schema, "x-kubernetes-int-or-string") ||
                    is_on(schema, "x-kubernetes-preserve-unknown-fields") || ctx->is_junctor;
     if (type.len == 0) {
@@ -88,34 +88,34 @@ static void check_type(struct checking *ctx, yyjson_mut_val *schema,
     rule_cause(&ctx->rule, TT_ISSUE_NOT_SUPPORTED, path, "type",
                "Unsupported value: %s: supported values: \"array\", \"boolean\", \"integer\", "
                "\"number\", \"object\", \"string\"",
-               rule_show(&ctx->rule, word(schema, "type")));
+               rule_format_value(&ctx->rule, keyword(schema, "type")));
 }
 
-static void check_pattern(struct checking *ctx, yyjson_mut_val *schema,
+static void check_pattern(struct checker *ctx, yyjson_mut_val *schema,
                           const struct tt_field_path *path)
 {
-    struct tt_str text = tt_json_mut_str_of(word(schema, "pattern"));
-    struct tt_pattern *pattern = NULL;
+    struct tt_str text = tt_json_mut_str_of(keyword(schema, "pattern"));
+    struct tt_regex *pattern = NULL;
     struct tt_err err;
     tt_err_init(&err);
     if (text.ptr == NULL) {
         return;
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 8 << 20);
-    if (tt_pattern_new(arena, text, &pattern, &err) != TT_OK) {
+    if (tt_regex_new(arena, text, &pattern, &err) != TT_OK) {
         rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "pattern",
                    "Invalid value: %s: must be a valid regular expression, but isn't: %s",
-                   rule_show(&ctx->rule, word(schema, "pattern")), tt_err_cause(&err));
+                   rule_format_value(&ctx->rule, keyword(schema, "pattern")), tt_err_cause(&err));
     }
 }
 
-static void check_list(struct checking *ctx, yyjson_mut_val *schema,
+static void check_list(struct checker *ctx, yyjson_mut_val *schema,
                        const struct tt_field_path *path)
 {
-    struct tt_str type = tt_json_mut_str_of(word(schema, "x-kubernetes-list-type"));
-    yyjson_mut_val *items = word(schema, "items"), *keys, *key;
+    struct tt_str type = tt_json_mut_str_of(keyword(schema, "x-kubernetes-list-type"));
+    yyjson_mut_val *items = keyword(schema, "items"), *keys, *key;
     size_t i, n;
-    if (tt_str_eq_c(tt_json_mut_str_of(word(schema, "type")), "array") &&
+    if (tt_str_eq_c(tt_json_mut_str_of(keyword(schema, "type")), "array") &&
         !yyjson_mut_is_obj(items) && !ctx->is_junctor) {
         rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, path, "items",
                    "Required value: must be specified");
@@ -124,36 +124,36 @@ static void check_list(struct checking *ctx, yyjson_mut_val *schema,
         !tt_str_eq_c(type, "map")) {
         rule_cause(&ctx->rule, TT_ISSUE_NOT_SUPPORTED, path, "x-kubernetes-list-type",
                    "Unsupported value: %s: supported values: \"atomic\", \"map\", \"set\"",
-                   rule_show(&ctx->rule, word(schema, "x-kubernetes-list-type")));
+                   rule_format_value(&ctx->rule, keyword(schema, "x-kubernetes-list-type")));
     }
-    keys = word(schema, "x-kubernetes-list-map-keys");
+    keys = keyword(schema, "x-kubernetes-list-map-keys");
     if (tt_str_eq_c(type, "map") && yyjson_mut_arr_size(keys) == 0) {
         rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, path, "x-kubernetes-list-map-keys",
                    "Required value: must not be empty if x-kubernetes-list-type is map");
     }
     yyjson_mut_arr_foreach(keys, i, n, key)
     {
-        if (tt_json_member(word(items, "properties"), tt_json_mut_str_of(key)) == NULL) {
+        if (tt_json_member(keyword(items, "properties"), tt_json_mut_str_of(key)) == NULL) {
             rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "x-kubernetes-list-map-keys",
                        "Invalid value: %s: entries have to be defined as properties of the items",
-                       rule_show(&ctx->rule, key));
+                       rule_format_value(&ctx->rule, key));
         }
     }
 }
 
 /* Validates a default against its own schema, because an invalid default would make every object
  * invalid. */
-static void check_default(struct checking *ctx, yyjson_mut_val *schema,
+static void check_default(struct checker *ctx, yyjson_mut_val *schema,
                           const struct tt_field_path *path)
 {
-    yyjson_mut_val *fallback = word(schema, "default");
+    yyjson_mut_val *fallback = keyword(schema, "default");
     const struct tt_field_path here = {.parent = path, .name = TT_STR("default")};
     if (fallback != NULL && ctx->work > 0) {
         (void)schema_value_check(ctx->rule.causes, schema, fallback, &here, &ctx->work);
     }
 }
 
-static void check_members(struct checking *ctx, yyjson_mut_val *schemas, struct tt_str name,
+static void check_members(struct checker *ctx, yyjson_mut_val *schemas, struct tt_str name,
                           const struct tt_field_path *path)
 {
     const struct tt_field_path list = {.parent = path, .name = name};
@@ -167,27 +167,27 @@ static void check_members(struct checking *ctx, yyjson_mut_val *schemas, struct 
     }
 }
 
-static void check_part(struct checking *ctx, yyjson_mut_val *schema, const char *name,
+static void check_child(struct checker *ctx, yyjson_mut_val *schema, const char *name,
                        const struct tt_field_path *path)
 {
     const struct tt_field_path here = {.parent = path, .name = tt_str_c(name)};
-    yyjson_mut_val *part = word(schema, name);
+    yyjson_mut_val *part = keyword(schema, name);
     if (yyjson_mut_is_obj(part)) {
         check(ctx, part, &here);
     }
 }
 
-static void check_items(struct checking *ctx, yyjson_mut_val *schema,
+static void check_items(struct checker *ctx, yyjson_mut_val *schema,
                         const struct tt_field_path *path)
 {
-    struct tt_str type = tt_json_mut_str_of(word(schema, "x-kubernetes-list-type"));
-    bool outer = ctx->is_unmatched;
-    ctx->is_unmatched = outer || !tt_str_eq_c(type, "map");
-    check_part(ctx, schema, "items", path);
-    ctx->is_unmatched = outer;
+    struct tt_str type = tt_json_mut_str_of(keyword(schema, "x-kubernetes-list-type"));
+    bool outer = ctx->is_uncorrelatable;
+    ctx->is_uncorrelatable = outer || !tt_str_eq_c(type, "map");
+    check_child(ctx, schema, "items", path);
+    ctx->is_uncorrelatable = outer;
 }
 
-static void check_junctors(struct checking *ctx, yyjson_mut_val *schema,
+static void check_junctors(struct checker *ctx, yyjson_mut_val *schema,
                            const struct tt_field_path *path)
 {
     static const char *const junctors[] = {"allOf", "anyOf", "oneOf"};
@@ -198,28 +198,28 @@ static void check_junctors(struct checking *ctx, yyjson_mut_val *schema,
     for (size_t i = 0; i < sizeof junctors / sizeof junctors[0]; i++) {
         const struct tt_field_path list = {.parent = path, .name = tt_str_c(junctors[i])};
         struct tt_field_path here = {.parent = &list};
-        yyjson_mut_arr_foreach(word(schema, junctors[i]), here.index, n, part)
+        yyjson_mut_arr_foreach(keyword(schema, junctors[i]), here.index, n, part)
         {
             check(ctx, part, &here);
         }
     }
-    check_part(ctx, schema, "not", path);
+    check_child(ctx, schema, "not", path);
     ctx->is_junctor = outer;
 }
 
-static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_field_path *path)
+static void check(struct checker *ctx, yyjson_mut_val *schema, const struct tt_field_path *path)
 {
     if (tt_issues_total(ctx->rule.causes) >= TT_ISSUES_MAX) {
         return; /* further causes would be dropped */
     }
-    check_words(ctx, schema, path);
+    check_keywords(ctx, schema, path);
     check_type(ctx, schema, path);
     check_pattern(ctx, schema, path);
     check_list(ctx, schema, path);
-    schema_rules_check(&ctx->rule, schema, !ctx->is_unmatched, path);
-    check_members(ctx, word(schema, "properties"), TT_STR("properties"), path);
+    schema_rules_check(&ctx->rule, schema, !ctx->is_uncorrelatable, path);
+    check_members(ctx, keyword(schema, "properties"), TT_STR("properties"), path);
     check_items(ctx, schema, path);
-    check_part(ctx, schema, "additionalProperties", path);
+    check_child(ctx, schema, "additionalProperties", path);
     check_junctors(ctx, schema, path);
     if (tt_issues_total(ctx->rule.causes) == 0) {
         check_default(ctx, schema, path); /* requires a valid schema */
@@ -229,11 +229,11 @@ static void check(struct checking *ctx, yyjson_mut_val *schema, const struct tt_
 void schema_check(struct tt_issues *causes, yyjson_mut_val *schema,
                   const struct tt_field_path *path)
 {
-    struct checking ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = schema},
+    struct checker ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = schema},
                            .work = SCHEMA_WORK_MAX};
-    if (!tt_str_eq_c(tt_json_mut_str_of(word(schema, "type")), "object")) {
+    if (!tt_str_eq_c(tt_json_mut_str_of(keyword(schema, "type")), "object")) {
         rule_cause(&ctx.rule, TT_ISSUE_INVALID, path, "type",
-                   "Invalid value: %s: must be object at the root", rule_show(&ctx.rule, schema));
+                   "Invalid value: %s: must be object at the root", rule_format_value(&ctx.rule, schema));
         return;
     }
     check(&ctx, schema, path);

@@ -16,62 +16,62 @@ enum {
     SHOWN_SIZE_MAX = 256,
 };
 
-struct checking {
+struct checker {
     struct rule_check rule; /* causes and arena; root is the top value */
     bool is_quiet;          /* inside a junctor: add no causes */
     uint64_t work;          /* remaining steps; 0 rejects the value */
 };
 
-static bool check(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                   const struct tt_field_path *path);
 
-static bool spend(struct checking *ctx, uint64_t steps)
+static bool spend(struct checker *ctx, uint64_t steps)
 {
     ctx->work -= ctx->work > steps ? steps : ctx->work;
     return ctx->work > 0;
 }
 
 /* Adds the cause `Invalid value: VALUE: PATH in body <what>` and returns false. */
-static bool invalid(struct checking *ctx, yyjson_mut_val *val, const struct tt_field_path *path,
+static bool invalid(struct checker *ctx, yyjson_mut_val *val, const struct tt_field_path *path,
                     const char *what)
 {
     if (!ctx->is_quiet && ctx->work > 0) {
         struct tt_str at = tt_field_path_format(path, ctx->rule.arena);
         rule_cause(&ctx->rule, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %.*s in body %s",
-                   rule_show(&ctx->rule, val), TT_STR_ARG(at), what);
+                   rule_format_value(&ctx->rule, val), TT_STR_ARG(at), what);
     }
     return false;
 }
 
 /* Formats a message around a value from the schema. Strings are unquoted, as in Kubernetes. */
-static const char *say(struct checking *ctx, const char *before, yyjson_mut_val *limit,
-                       const char *behind)
+static const char *format_message(struct checker *ctx, const char *before, yyjson_mut_val *limit,
+                       const char *after)
 {
     struct tt_str text = tt_json_mut_str_of(limit);
     char *whole = NULL;
     if (!ctx->is_quiet && text.ptr != NULL) {
         whole = tt_arena_printf(ctx->rule.arena, "%s%.*s%s", before,
-                                TT_STR_ARG(tt_str_head(text, SHOWN_SIZE_MAX)), behind);
+                                TT_STR_ARG(tt_str_head(text, SHOWN_SIZE_MAX)), after);
     } else if (!ctx->is_quiet) {
-        whole = tt_arena_printf(ctx->rule.arena, "%s%s%s", before, rule_show(&ctx->rule, limit),
-                                behind);
+        whole = tt_arena_printf(ctx->rule.arena, "%s%s%s", before, rule_format_value(&ctx->rule, limit),
+                                after);
     }
     return whole != NULL ? whole : before;
 }
 
-static yyjson_mut_val *word(yyjson_mut_val *schema, const char *name)
+static yyjson_mut_val *keyword(yyjson_mut_val *schema, const char *name)
 {
     return yyjson_mut_obj_get(schema, name);
 }
 
 static bool is_on(yyjson_mut_val *schema, const char *name)
 {
-    return yyjson_mut_get_bool(word(schema, name));
+    return yyjson_mut_get_bool(keyword(schema, name));
 }
 
 /* ---- types ---- */
 
-static bool is_whole(yyjson_mut_val *val)
+static bool is_integer(yyjson_mut_val *val)
 {
     int64_t ignored;
     double number;
@@ -86,7 +86,7 @@ static bool has_type(yyjson_mut_val *val, struct tt_str type)
         bool (*is)(yyjson_mut_val *val);
     } types[] = {{"object", yyjson_mut_is_obj}, {"array", yyjson_mut_is_arr},
                  {"string", yyjson_mut_is_str}, {"boolean", yyjson_mut_is_bool},
-                 {"number", tt_json_is_number}, {"integer", is_whole}};
+                 {"number", tt_json_is_number}, {"integer", is_integer}};
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         if (tt_str_eq_c(type, types[i].name)) {
             return types[i].is(val);
@@ -109,21 +109,21 @@ static const char *found_type(yyjson_mut_val *val)
     case YYJSON_TYPE_NULL:
         return ": \"null\"";
     default:
-        return is_whole(val) ? ": \"integer\"" : ": \"number\"";
+        return is_integer(val) ? ": \"integer\"" : ": \"number\"";
     }
 }
 
-static bool check_type(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_type(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
-    struct tt_str type = tt_json_mut_str_of(word(schema, "type"));
+    struct tt_str type = tt_json_mut_str_of(keyword(schema, "type"));
     if (is_on(schema, "x-kubernetes-int-or-string")) {
-        return yyjson_mut_is_str(val) || is_whole(val) ||
+        return yyjson_mut_is_str(val) || is_integer(val) ||
                invalid(ctx, val, path, "must be of type integer or string");
     }
     return has_type(val, type) ||
            invalid(ctx, val, path,
-                   say(ctx, "must be of type ", word(schema, "type"), found_type(val)));
+                   format_message(ctx, "must be of type ", keyword(schema, "type"), found_type(val)));
 }
 
 static uint64_t weight(yyjson_mut_val *val)
@@ -142,10 +142,10 @@ static uint64_t weight(yyjson_mut_val *val)
     return sum;
 }
 
-static bool check_enum(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_enum(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
-    yyjson_mut_val *allowed = word(schema, "enum"), *item;
+    yyjson_mut_val *allowed = keyword(schema, "enum"), *item;
     size_t i, n;
     if (allowed == NULL || !spend(ctx, weight(val) * yyjson_mut_arr_size(allowed))) {
         return allowed == NULL;
@@ -162,7 +162,7 @@ static bool check_enum(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_
     }
     if (!ctx->is_quiet) {
         rule_cause(&ctx->rule, TT_ISSUE_NOT_SUPPORTED, path, "",
-                   "Unsupported value: %s: supported values: %.*s", rule_show(&ctx->rule, val),
+                   "Unsupported value: %s: supported values: %.*s", rule_format_value(&ctx->rule, val),
                    TT_STR_ARG(tt_buf_view(&list)));
     }
     return false;
@@ -170,11 +170,11 @@ static bool check_enum(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_
 
 /* ---- numbers and strings ---- */
 
-static bool check_number(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_number(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
-    yyjson_mut_val *min = word(schema, "minimum"), *max = word(schema, "maximum");
-    yyjson_mut_val *factor = word(schema, "multipleOf");
+    yyjson_mut_val *min = keyword(schema, "minimum"), *max = keyword(schema, "maximum");
+    yyjson_mut_val *factor = keyword(schema, "multipleOf");
     double number, limit;
     bool ok = true;
     if (!tt_json_to_double(val, &number)) {
@@ -184,7 +184,7 @@ static bool check_number(struct checking *ctx, yyjson_mut_val *schema, yyjson_mu
         bool open = is_on(schema, "exclusiveMinimum");
         ok = (open ? number > limit : number >= limit) ||
              invalid(ctx, val, path,
-                     say(ctx,
+                     format_message(ctx,
                          open ? "should be greater than " : "should be greater than or equal to ",
                          min, ""));
     }
@@ -192,13 +192,13 @@ static bool check_number(struct checking *ctx, yyjson_mut_val *schema, yyjson_mu
         bool open = is_on(schema, "exclusiveMaximum");
         ok = (open ? number < limit : number <= limit) ||
              invalid(ctx, val, path,
-                     say(ctx, open ? "should be less than " : "should be less than or equal to ",
+                     format_message(ctx, open ? "should be less than " : "should be less than or equal to ",
                          max, ""));
     }
     if (ok && tt_json_to_double(factor, &limit) && limit > 0) {
         double parts = number / limit;
         ok = fabs(parts - round(parts)) < 1e-9 ||
-             invalid(ctx, val, path, say(ctx, "should be a multiple of ", factor, ""));
+             invalid(ctx, val, path, format_message(ctx, "should be a multiple of ", factor, ""));
     }
     return ok;
 }
@@ -213,58 +213,58 @@ static size_t count_characters(struct tt_str text)
 }
 
 /* A pair of minX and maxX keywords, and their messages. */
-struct extent {
+struct bounds {
     const char *min, *max;  /* schema keywords */
     const char *few, *many; /* message text before the limit */
     const char *unit;       /* message text after the limit */
 };
 
-static bool check_extent(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
-                         const struct tt_field_path *path, const struct extent *extent,
+static bool check_bounds(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                         const struct tt_field_path *path, const struct bounds *bounds,
                          size_t count)
 {
     int64_t limit;
-    if (tt_json_mut_to_i64(word(schema, extent->min), &limit) && (int64_t)count < limit) {
+    if (tt_json_mut_to_i64(keyword(schema, bounds->min), &limit) && (int64_t)count < limit) {
         return invalid(ctx, val, path,
-                       say(ctx, extent->few, word(schema, extent->min), extent->unit));
+                       format_message(ctx, bounds->few, keyword(schema, bounds->min), bounds->unit));
     }
-    if (tt_json_mut_to_i64(word(schema, extent->max), &limit) && (int64_t)count > limit) {
+    if (tt_json_mut_to_i64(keyword(schema, bounds->max), &limit) && (int64_t)count > limit) {
         return invalid(ctx, val, path,
-                       say(ctx, extent->many, word(schema, extent->max), extent->unit));
+                       format_message(ctx, bounds->many, keyword(schema, bounds->max), bounds->unit));
     }
     return true;
 }
 
-static bool check_pattern(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_pattern(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
-    struct tt_str text = tt_json_mut_str_of(word(schema, "pattern"));
-    struct tt_pattern *pattern = NULL;
+    struct tt_str text = tt_json_mut_str_of(keyword(schema, "pattern"));
+    struct tt_regex *pattern = NULL;
     if (text.ptr == NULL) {
         return true;
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 8 << 20);
-    if (!spend(ctx, text.len) || tt_pattern_new(arena, text, &pattern, NULL) != TT_OK) {
+    if (!spend(ctx, text.len) || tt_regex_new(arena, text, &pattern, NULL) != TT_OK) {
         return invalid(ctx, val, path, "cannot be matched: the schema's pattern is invalid");
     }
-    return tt_pattern_matches(pattern, tt_json_mut_str_of(val), &ctx->work) ||
-           invalid(ctx, val, path, say(ctx, "should match '", word(schema, "pattern"), "'"));
+    return tt_regex_matches(pattern, tt_json_mut_str_of(val), &ctx->work) ||
+           invalid(ctx, val, path, format_message(ctx, "should match '", keyword(schema, "pattern"), "'"));
 }
 
-static bool check_text(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_text(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
-    static const struct extent length = {"minLength", "maxLength", "should be at least ",
+    static const struct bounds length = {"minLength", "maxLength", "should be at least ",
                                          "should be at most ", " chars long"};
     struct tt_str text = tt_json_mut_str_of(val),
-                  format = tt_json_mut_str_of(word(schema, "format"));
+                  format = tt_json_mut_str_of(keyword(schema, "format"));
     if (!spend(ctx, text.len / TEXT_WORK_SIZE) ||
-        !check_extent(ctx, schema, val, path, &length, count_characters(text)) ||
+        !check_bounds(ctx, schema, val, path, &length, count_characters(text)) ||
         !check_pattern(ctx, schema, val, path)) {
         return false;
     }
     return format.ptr == NULL || schema_format_check(format, text) ||
-           invalid(ctx, val, path, say(ctx, "must be of type ", word(schema, "format"), ""));
+           invalid(ctx, val, path, format_message(ctx, "must be of type ", keyword(schema, "format"), ""));
 }
 
 /* ---- lists ---- */
@@ -320,7 +320,7 @@ static uint64_t hash_entry(yyjson_mut_val *item, yyjson_mut_val *keys)
 }
 
 /* Rejects duplicate items in a list of type set or map. */
-static bool check_unique(struct checking *ctx, yyjson_mut_val *list, yyjson_mut_val *keys,
+static bool check_unique(struct checker *ctx, yyjson_mut_val *list, yyjson_mut_val *keys,
                          const struct tt_field_path *path)
 {
     size_t count = yyjson_mut_arr_size(list), i, n;
@@ -339,7 +339,7 @@ static bool check_unique(struct checking *ctx, yyjson_mut_val *list, yyjson_mut_
             if (is_same_entry(prints[a].item, prints[b].item, keys)) {
                 struct tt_field_path here = {.parent = path, .index = prints[b].index};
                 rule_cause(&ctx->rule, TT_ISSUE_DUPLICATE, &here, "", "Duplicate value: %s",
-                           rule_show(&ctx->rule, prints[b].item));
+                           rule_format_value(&ctx->rule, prints[b].item));
                 return false;
             }
         }
@@ -347,16 +347,16 @@ static bool check_unique(struct checking *ctx, yyjson_mut_val *list, yyjson_mut_
     return true;
 }
 
-static bool check_list(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_list(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
-    static const struct extent length = {"minItems", "maxItems", "should have at least ",
+    static const struct bounds length = {"minItems", "maxItems", "should have at least ",
                                          "should have at most ", " items"};
     size_t count = yyjson_mut_arr_size(val), n;
-    yyjson_mut_val *items = word(schema, "items"), *item;
-    struct tt_str list_type = tt_json_mut_str_of(word(schema, "x-kubernetes-list-type"));
+    yyjson_mut_val *items = keyword(schema, "items"), *item;
+    struct tt_str list_type = tt_json_mut_str_of(keyword(schema, "x-kubernetes-list-type"));
     struct tt_field_path here = {.parent = path};
-    bool ok = spend(ctx, count) && check_extent(ctx, schema, val, path, &length, count);
+    bool ok = spend(ctx, count) && check_bounds(ctx, schema, val, path, &length, count);
     yyjson_mut_arr_foreach(val, here.index, n, item)
     {
         ok = (items == NULL || check(ctx, items, item, &here)) && ok;
@@ -364,7 +364,7 @@ static bool check_list(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_
     if (ok && tt_str_eq_c(list_type, "set")) {
         ok = check_unique(ctx, val, NULL, path);
     } else if (ok && tt_str_eq_c(list_type, "map")) {
-        ok = check_unique(ctx, val, word(schema, "x-kubernetes-list-map-keys"), path);
+        ok = check_unique(ctx, val, keyword(schema, "x-kubernetes-list-map-keys"), path);
     }
     return ok;
 }
@@ -373,17 +373,17 @@ static bool check_list(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_
 
 /* Checks required fields. A missing field that has a default is accepted: defaulting runs first, so
  * this happens only while a default itself is validated. */
-static bool check_required(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_required(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     size_t i, n;
     yyjson_mut_val *name;
     bool ok = true;
-    yyjson_mut_arr_foreach(word(schema, "required"), i, n, name)
+    yyjson_mut_arr_foreach(keyword(schema, "required"), i, n, name)
     {
         struct tt_field_path here = {.parent = path, .name = tt_json_mut_str_of(name)};
-        yyjson_mut_val *own = tt_json_member(word(schema, "properties"), here.name);
-        if (tt_json_member(val, here.name) == NULL && word(own, "default") == NULL) {
+        yyjson_mut_val *own = tt_json_member(keyword(schema, "properties"), here.name);
+        if (tt_json_member(val, here.name) == NULL && keyword(own, "default") == NULL) {
             ok = false;
             if (!ctx->is_quiet) {
                 rule_cause(&ctx->rule, TT_ISSUE_REQUIRED, &here, "", "Required value");
@@ -393,15 +393,15 @@ static bool check_required(struct checking *ctx, yyjson_mut_val *schema, yyjson_
     return ok;
 }
 
-static bool check_object(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_object(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
-    static const struct extent size = {"minProperties", "maxProperties", "should have at least ",
+    static const struct bounds size = {"minProperties", "maxProperties", "should have at least ",
                                        "should have at most ", " properties"};
-    yyjson_mut_val *properties = word(schema, "properties"), *key, *item;
-    yyjson_mut_val *others = word(schema, "additionalProperties");
+    yyjson_mut_val *properties = keyword(schema, "properties"), *key, *item;
+    yyjson_mut_val *others = keyword(schema, "additionalProperties");
     size_t count = yyjson_mut_obj_size(val), i, n;
-    bool ok = spend(ctx, count) && check_extent(ctx, schema, val, path, &size, count);
+    bool ok = spend(ctx, count) && check_bounds(ctx, schema, val, path, &size, count);
     ok = check_required(ctx, schema, val, path) && ok;
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
@@ -418,10 +418,10 @@ static bool check_object(struct checking *ctx, yyjson_mut_val *schema, yyjson_mu
 
 /* ---- junctors ---- */
 
-static unsigned count_valid(struct checking *ctx, yyjson_mut_val *schemas, yyjson_mut_val *val,
+static unsigned count_valid(struct checker *ctx, yyjson_mut_val *schemas, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
-    struct checking quiet = *ctx;
+    struct checker quiet = *ctx;
     unsigned count = 0;
     size_t i, n;
     yyjson_mut_val *schema;
@@ -434,11 +434,11 @@ static unsigned count_valid(struct checking *ctx, yyjson_mut_val *schemas, yyjso
     return count;
 }
 
-static bool check_junctors(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check_junctors(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
-    yyjson_mut_val *all = word(schema, "allOf"), *any = word(schema, "anyOf");
-    yyjson_mut_val *one = word(schema, "oneOf"), *none = word(schema, "not"), *part;
+    yyjson_mut_val *all = keyword(schema, "allOf"), *any = keyword(schema, "anyOf");
+    yyjson_mut_val *one = keyword(schema, "oneOf"), *none = keyword(schema, "not"), *part;
     size_t i, n;
     bool ok = true;
     yyjson_mut_arr_foreach(all, i, n, part)
@@ -452,7 +452,7 @@ static bool check_junctors(struct checking *ctx, yyjson_mut_val *schema, yyjson_
         ok = invalid(ctx, val, path, "must validate one and only one schema (oneOf)");
     }
     if (none != NULL) {
-        struct checking quiet = *ctx;
+        struct checker quiet = *ctx;
         quiet.is_quiet = true;
         bool is_valid = check(&quiet, none, val, path);
         ctx->work = quiet.work;
@@ -461,7 +461,7 @@ static bool check_junctors(struct checking *ctx, yyjson_mut_val *schema, yyjson_
     return ok;
 }
 
-static bool check(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+static bool check(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                   const struct tt_field_path *path)
 {
     if (!spend(ctx, 1)) {
@@ -489,7 +489,7 @@ static bool check(struct checking *ctx, yyjson_mut_val *schema, yyjson_mut_val *
 bool schema_value_check(struct tt_issues *causes, yyjson_mut_val *schema, yyjson_mut_val *val,
                         const struct tt_field_path *path, uint64_t *work)
 {
-    struct checking ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = val},
+    struct checker ctx = {.rule = {.causes = causes, .arena = causes->arena, .root = val},
                            .work = *work};
     bool ok = check(&ctx, schema, val, path);
     *work = ctx.work;

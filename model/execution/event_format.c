@@ -21,11 +21,11 @@ static yyjson_mut_val *text_of(yyjson_mut_doc *doc, yyjson_val *value)
 }
 
 /* Adds a member such as "inputDetails": {"truncated": false}. */
-static bool add_wholeness(yyjson_mut_doc *doc, yyjson_mut_val *details, const char *name,
-                          bool is_cut)
+static bool add_truncated_flag(yyjson_mut_doc *doc, yyjson_mut_val *details, const char *name,
+                          bool is_truncated)
 {
     return tt_json_put(doc, details, tt_str_c(name),
-                       TT_JSON_BUILD(doc, "{truncated: %}", TT_IN(is_cut)));
+                       TT_JSON_BUILD(doc, "{truncated: %}", TT_IN(is_truncated)));
 }
 
 /* Adds assignedVariables, with each variable encoded as its own JSON string. */
@@ -34,13 +34,13 @@ static bool add_variables(yyjson_mut_doc *doc, yyjson_mut_val *details, yyjson_v
     yyjson_mut_val *texts = yyjson_mut_obj(doc);
     size_t i, count;
     yyjson_val *key, *value;
-    bool is_good = texts != NULL;
+    bool ok = texts != NULL;
     yyjson_obj_foreach(variables, i, count, key, value)
     {
-        is_good = is_good && tt_json_put(doc, texts, tt_json_str_of(key), text_of(doc, value));
+        ok = ok && tt_json_put(doc, texts, tt_json_str_of(key), text_of(doc, value));
     }
-    return is_good && tt_json_put(doc, details, TT_STR(VARIABLES), texts) &&
-           add_wholeness(doc, details, VARIABLES "Details", false);
+    return ok && tt_json_put(doc, details, TT_STR(VARIABLES), texts) &&
+           add_truncated_flag(doc, details, VARIABLES "Details", false);
 }
 
 static bool add_payload(yyjson_mut_doc *doc, yyjson_mut_val *details, struct tt_str name,
@@ -51,35 +51,35 @@ static bool add_payload(yyjson_mut_doc *doc, yyjson_mut_val *details, struct tt_
     }
     return tt_json_put(doc, details, name, text_of(doc, value)) &&
            (tt_str_eq_c(name, "parameters") ||
-            add_wholeness(doc, details,
+            add_truncated_flag(doc, details,
                           tt_str_eq_c(name, "input") ? "inputDetails" : "outputDetails", false));
 }
 
-yyjson_mut_val *tt_journal_words(yyjson_mut_doc *doc, yyjson_val *event, bool has_data)
+yyjson_mut_val *tt_journal_event_details(yyjson_mut_doc *doc, yyjson_val *event, bool has_data)
 {
     yyjson_mut_val *details = yyjson_mut_obj(doc);
     struct tt_str type = tt_json_get_str(event, "type");
-    bool is_good = details != NULL;
+    bool ok = details != NULL;
     size_t i, count;
     yyjson_val *key, *value;
     yyjson_obj_foreach(yyjson_obj_get(event, "details"), i, count, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
         if (!is_payload(name)) {
-            is_good = is_good && tt_json_put(doc, details, name, yyjson_val_mut_copy(doc, value));
+            ok = ok && tt_json_put(doc, details, name, yyjson_val_mut_copy(doc, value));
         } else if (has_data) {
-            is_good = is_good && add_payload(doc, details, name, value);
+            ok = ok && add_payload(doc, details, name, value);
         }
     }
     if (yyjson_is_true(yyjson_obj_get(event, "truncated"))) {
         bool is_input = tt_str_ends(type, TT_STR("Entered")) ||
                         tt_str_ends(type, TT_STR("Started")) ||
                         tt_str_ends(type, TT_STR("Scheduled"));
-        is_good = is_good &&
-                  add_wholeness(doc, details, is_input ? "inputDetails" : "outputDetails", true);
+        ok = ok &&
+                  add_truncated_flag(doc, details, is_input ? "inputDetails" : "outputDetails", true);
     }
     if (tt_str_eq_c(type, "TaskScheduled")) {
-        is_good = is_good && tt_json_put_str(doc, details, TT_STR("region"), TT_STR("us-east-1"));
+        ok = ok && tt_json_put_str(doc, details, TT_STR("region"), TT_STR("us-east-1"));
     }
-    return is_good ? details : NULL;
+    return ok ? details : NULL;
 }

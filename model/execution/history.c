@@ -42,21 +42,21 @@ static void write_details(struct tt_json_writer *w, const struct tt_asl_event *e
     tt_json_object_end(w);
 }
 
-static void write_cut(struct tt_json_writer *w, const struct tt_asl_event *event)
+static void write_truncated(struct tt_json_writer *w, const struct tt_asl_event *event)
 {
-    static const char *const short_ones[] = {"name", "error"};
+    static const char *const kept_fields[] = {"name", "error"};
     tt_json_bool(w, "truncated", true);
     tt_json_object(w, "details");
     for (size_t i = 0; i < 2; i++) {
-        struct tt_str text = tt_json_mut_get_str(event->details, short_ones[i]);
+        struct tt_str text = tt_json_mut_get_str(event->details, kept_fields[i]);
         if (text.ptr != NULL) {
-            tt_json_str(w, short_ones[i], tt_str_head(text, NAME_SIZE_MAX));
+            tt_json_str(w, kept_fields[i], tt_str_head(text, NAME_SIZE_MAX));
         }
     }
     tt_json_object_end(w);
 }
 
-static void write_event(struct tt_buf *buf, const struct tt_asl_event *event, bool is_cut)
+static void write_event(struct tt_buf *buf, const struct tt_asl_event *event, bool is_truncated)
 {
     struct tt_json_writer w;
     tt_json_begin(&w, buf);
@@ -67,24 +67,24 @@ static void write_event(struct tt_buf *buf, const struct tt_asl_event *event, bo
     }
     tt_json_c(&w, "type", event->type);
     if (event->details_key != NULL) {
-        (is_cut ? write_cut : write_details)(&w, event);
+        (is_truncated ? write_truncated : write_details)(&w, event);
     }
     tt_json_object_end(&w);
 }
 
 /* Appends an event to the row. Returns false and leaves the row unchanged if the event does not
  * fit. */
-static bool add_event(struct tt_journal *journal, const struct tt_asl_event *event, bool is_cut)
+static bool add_event(struct tt_journal *journal, const struct tt_asl_event *event, bool is_truncated)
 {
     struct tt_buf *all = &journal->history;
-    size_t before = all->len, most = is_cut ? ROW_SIZE_MAX - 2 : PAYLOADS_SIZE_MAX;
+    size_t before = all->len, limit = is_truncated ? ROW_SIZE_MAX - 2 : PAYLOADS_SIZE_MAX;
     if (before == 0) {
         tt_buf_printf(all, "{\"timeMs\":%llu,\"events\":[", (unsigned long long)journal->now_ms);
     } else {
         tt_buf_char(all, ',');
     }
-    write_event(all, event, is_cut);
-    if (tt_buf_ok(all) && all->len <= most) {
+    write_event(all, event, is_truncated);
+    if (tt_buf_ok(all) && all->len <= limit) {
         return true;
     }
     all->len = before;
@@ -92,10 +92,10 @@ static bool add_event(struct tt_journal *journal, const struct tt_asl_event *eve
     return false;
 }
 
-void journal_add_events(struct tt_journal *journal, const struct tt_asl_outcome *now)
+void journal_add_events(struct tt_journal *journal, const struct tt_asl_outcome *outcome)
 {
-    for (size_t i = 0; i < now->event_count; i++) {
-        const struct tt_asl_event *event = &now->events[i];
+    for (size_t i = 0; i < outcome->event_count; i++) {
+        const struct tt_asl_event *event = &outcome->events[i];
         if (journal->history.len == 0) {
             journal->first_event = event->id;
         }
@@ -147,13 +147,13 @@ static struct tt_str key_of(struct tt_str type, char out[KEY_SIZE_MAX])
     return tt_str(out, (size_t)size);
 }
 
-static void tell_details(struct tt_json_writer *w, yyjson_val *event, struct tt_str type,
+static void expand_details(struct tt_json_writer *w, yyjson_val *event, struct tt_str type,
                          yyjson_val *input)
 {
     yyjson_val *details = yyjson_obj_get(event, "details"), *key, *value;
     uint64_t id = (uint64_t)tt_json_get_i64(event, "id", 0);
     size_t i, count;
-    bool is_left_out = has_first_input(id, type) && yyjson_obj_get(details, "input") == NULL &&
+    bool is_omitted = has_first_input(id, type) && yyjson_obj_get(details, "input") == NULL &&
                        yyjson_obj_get(event, "truncated") == NULL;
     tt_json_object(w, "details");
     yyjson_obj_foreach(details, i, count, key, value)
@@ -161,7 +161,7 @@ static void tell_details(struct tt_json_writer *w, yyjson_val *event, struct tt_
         tt_json_raw(w, yyjson_get_str(key), TT_STR(""));
         tt_json_write(w->buf, value);
     }
-    if (is_left_out) {
+    if (is_omitted) {
         tt_json_raw(w, "input", input == NULL ? TT_STR("{}") : TT_STR(""));
         if (input != NULL) {
             tt_json_write(w->buf, input);
@@ -170,7 +170,7 @@ static void tell_details(struct tt_json_writer *w, yyjson_val *event, struct tt_
     tt_json_object_end(w);
 }
 
-static void tell_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms, yyjson_val *input)
+static void expand_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms, yyjson_val *input)
 {
     struct tt_json_writer w;
     char key[KEY_SIZE_MAX];
@@ -183,7 +183,7 @@ static void tell_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms, y
     tt_json_str(&w, "type", type);
     if (yyjson_obj_get(event, "details") != NULL) {
         tt_json_str(&w, "key", key_of(type, key));
-        tell_details(&w, event, type, input);
+        expand_details(&w, event, type, input);
     }
     if (yyjson_obj_get(event, "truncated") != NULL) {
         tt_json_bool(&w, "truncated", true);
@@ -192,7 +192,7 @@ static void tell_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms, y
 }
 
 /* Reports whether an event belongs on the page, and updates page->count or page->next. */
-static bool takes(struct tt_journal_page *page, const struct tt_buf *out, uint64_t id)
+static bool add_to_page(struct tt_journal_page *page, const struct tt_buf *out, uint64_t id)
 {
     if (page == NULL) {
         return true;
@@ -209,7 +209,7 @@ static bool takes(struct tt_journal_page *page, const struct tt_buf *out, uint64
     return true;
 }
 
-int tt_journal_tell(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
+int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
                     struct tt_journal_page *page, struct tt_arena *scratch, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
@@ -227,13 +227,13 @@ int tt_journal_tell(struct tt_buf *out, struct tt_str row, yyjson_val *execution
         all[page != NULL && page->is_reverse ? count - 1 - i : i] = event;
     }
     for (i = 0; i < count; i++) {
-        if (!takes(page, out, (uint64_t)tt_json_get_i64(all[i], "id", 0))) {
+        if (!add_to_page(page, out, (uint64_t)tt_json_get_i64(all[i], "id", 0))) {
             continue;
         }
         if (out->len > 0 && out->ptr[out->len - 1] != '[') {
             tt_buf_char(out, ',');
         }
-        tell_event(out, all[i], tt_json_get_i64(root, "timeMs", 0),
+        expand_event(out, all[i], tt_json_get_i64(root, "timeMs", 0),
                    tt_json_get(execution, "spec.input"));
     }
     return TT_OK;

@@ -8,6 +8,6 @@
 
 #include "model/execution/journal.h"
 
-void journal_add_events(struct tt_journal *journal, const struct tt_asl_outcome *now);
+void journal_add_events(struct tt_journal *journal, const struct tt_asl_outcome *outcome);
 
 #endif

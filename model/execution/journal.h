@@ -13,7 +13,7 @@
 #include "model/object/object.h"
 
 /* Maximum bytes of spec.definition and spec.variables in an Execution with an inline definition. */
-enum { TT_JOURNAL_OWN_SIZE_MAX = 128 << 10 };
+enum { TT_JOURNAL_INLINE_SIZE_MAX = 128 << 10 };
 
 /* Returns the limits for executions of a StateMachine, wherever they run. They ensure that
  * everything one step writes fits in a transaction. */
@@ -30,17 +30,17 @@ void tt_journal_close(struct tt_journal *journal);
 
 /* Sets a status timestamp with millisecond precision, as Step Functions clients expect. Timestamps
  * written by older servers have whole seconds. */
-bool tt_journal_time(const struct tt_object *execution, const char *field,
+bool tt_journal_set_time(const struct tt_object *execution, const char *field,
                      uint64_t wall_ms) TT_MUST_USE;
 /* Sets status.startTime, unless the creator was already given one, and status.machineRevision,
  * unless machine_revision is 0. Call before the first step. */
 bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revision) TT_MUST_USE;
 /* Appends the events of a step to the history, and updates status.state and status.eventCount. */
-bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *now) TT_MUST_USE;
+bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *outcome) TT_MUST_USE;
 /* Sets status.phase and, if the execution has finished, its result. A recorded result is never
  * changed. */
 bool tt_journal_phase(const struct tt_journal *journal,
-                      const struct tt_asl_outcome *now) TT_MUST_USE;
+                      const struct tt_asl_outcome *outcome) TT_MUST_USE;
 /* tt_journal_row terminates and returns the history row; no step may follow. tt_journal_row_id
  * returns the row's id in TT_HISTORY_TABLE, in the object's arena, or "" if the arena is full. */
 const struct tt_buf *tt_journal_row(struct tt_journal *journal);
@@ -58,13 +58,13 @@ struct tt_journal_page {
 /* Appends the events of a history row to out, comma-separated, and restores the data that the row
  * omits. execution is the row's Execution. If page is NULL, appends all events. The caller resets
  * scratch. Returns TT_ECORRUPT for a malformed row. */
-int tt_journal_tell(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
+int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *execution,
                     struct tt_journal_page *page, struct tt_arena *scratch,
                     struct tt_err *err) TT_MUST_USE;
 
 /* Converts the details of an event from tt_journal_expand to the Step Functions format. Omits
  * inputs, outputs and variables unless has_data is set. Returns NULL if out of memory. */
-yyjson_mut_val *tt_journal_words(yyjson_mut_doc *doc, yyjson_val *event, bool has_data);
+yyjson_mut_val *tt_journal_event_details(yyjson_mut_doc *doc, yyjson_val *event, bool has_data);
 
 /* Reports whether a store row is unlikely to be read again: a finished Execution or a history row.
  * This runs on every write, so it is only a substring test. A false positive merely makes a running
@@ -97,16 +97,16 @@ struct tt_str tt_journal_machine_row(struct tt_arena *arena, const struct tt_obj
 /* Records whether the execution is idle, meaning that only a timer or a spec change can advance it.
  * If so, sets status.observedGeneration and status.wakeTime, and the controller skips it until
  * then. Otherwise removes both. */
-bool tt_journal_rest(const struct tt_object *object, const struct tt_asl_outcome *now,
-                     bool rests) TT_MUST_USE;
+bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome,
+                     bool is_idle) TT_MUST_USE;
 /* Adds or removes the finalizer that prevents the execution's rows from outliving it. */
-bool tt_journal_hold(const struct tt_object *object, bool holds) TT_MUST_USE;
+bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present) TT_MUST_USE;
 
 /* Returns the name prefix of the execution's Tasks, which is followed by "-" and a number. It
  * includes part of the UID, so a recreated execution with the same name creates different Tasks. */
 struct tt_str tt_journal_task_prefix(const struct tt_object *execution);
 /* Returns the execution's data for the context object. Strings are allocated in the object's
  * arena. */
-struct tt_asl_begin tt_journal_context(const struct tt_object *execution, yyjson_val *machine);
+struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution, yyjson_val *machine);
 
 #endif

@@ -18,24 +18,24 @@ enum {
     STATE_SIZE_MAX = 1 << 20,
     /* Bytes of events per step. With two more large payloads, the events still fit in a history row
      * without truncation (history.c). */
-    TOLD_SIZE_MAX = 96 << 10,
+    EVENTS_SIZE_MAX = 96 << 10,
 };
 #define FINALIZER "workflow.tutti.dev/state"
 
 struct tt_asl_limits tt_journal_limits(yyjson_val *machine)
 {
-    int64_t wanted = tt_json_get_i64(machine, "spec.maxPayloadBytes", PAYLOAD_SIZE_MAX);
-    size_t payload = wanted > 0 && wanted < PAYLOAD_SIZE_MAX ? (size_t)wanted : PAYLOAD_SIZE_MAX;
-    bool is_own = tt_str_eq_c(tt_json_get_str(machine, "kind"), "Execution");
-    size_t state = STEP_SIZE_MAX - 3 * payload - (is_own ? TT_JOURNAL_OWN_SIZE_MAX : 0);
+    int64_t requested = tt_json_get_i64(machine, "spec.maxPayloadBytes", PAYLOAD_SIZE_MAX);
+    size_t payload = requested > 0 && requested < PAYLOAD_SIZE_MAX ? (size_t)requested : PAYLOAD_SIZE_MAX;
+    bool is_inline = tt_str_eq_c(tt_json_get_str(machine, "kind"), "Execution");
+    size_t state = STEP_SIZE_MAX - 3 * payload - (is_inline ? TT_JOURNAL_INLINE_SIZE_MAX : 0);
     return (struct tt_asl_limits){.payload_size_max = payload,
                                   .state_size_max = state < STATE_SIZE_MAX ? state : STATE_SIZE_MAX,
                                   .transitions_max = 1000,
-                                  .told_size_max = TOLD_SIZE_MAX,
+                                  .events_size_max = EVENTS_SIZE_MAX,
                                   .budget = 1000000};
 }
 
-bool tt_journal_time(const struct tt_object *execution, const char *field, uint64_t wall_ms)
+bool tt_journal_set_time(const struct tt_object *execution, const char *field, uint64_t wall_ms)
 {
     char text[TT_TIME_TEXT_SIZE];
     size_t size = tt_time_format_micro(wall_ms * 1000, text);
@@ -45,28 +45,28 @@ bool tt_journal_time(const struct tt_object *execution, const char *field, uint6
 bool tt_journal_start(const struct tt_journal *journal, uint64_t machine_revision)
 {
     const struct tt_object *object = journal->object;
-    bool is_told = tt_json_mut_get(object->root, "status.startTime") != NULL;
-    return (is_told || tt_journal_time(object, "status.startTime", journal->now_ms)) &&
+    bool has_start_time = tt_json_mut_get(object->root, "status.startTime") != NULL;
+    return (has_start_time || tt_journal_set_time(object, "status.startTime", journal->now_ms)) &&
            (machine_revision == 0 ||
             tt_json_set(object->doc, object->root, "status.machineRevision",
                         yyjson_mut_uint(object->doc, machine_revision)));
 }
 
-bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *now)
+bool tt_journal_step(struct tt_journal *journal, const struct tt_asl_outcome *outcome)
 {
     const struct tt_object *object = journal->object;
     struct tt_str state = TT_STR_NONE;
-    journal_add_events(journal, now);
-    for (size_t i = 0; i < now->event_count; i++) {
-        if (tt_str_ends(tt_str_c(now->events[i].type), TT_STR("StateEntered"))) {
-            state = tt_json_mut_get_str(now->events[i].details, "name");
+    journal_add_events(journal, outcome);
+    for (size_t i = 0; i < outcome->event_count; i++) {
+        if (tt_str_ends(tt_str_c(outcome->events[i].type), TT_STR("StateEntered"))) {
+            state = tt_json_mut_get_str(outcome->events[i].details, "name");
         }
     }
     return (state.ptr == NULL ||
             tt_json_set_str(object->doc, object->root, "status.state", state)) &&
-           (now->event_count == 0 ||
+           (outcome->event_count == 0 ||
             tt_json_set(object->doc, object->root, "status.eventCount",
-                        yyjson_mut_uint(object->doc, now->events[now->event_count - 1].id)));
+                        yyjson_mut_uint(object->doc, outcome->events[outcome->event_count - 1].id)));
 }
 
 static const char *phase_of(enum tt_asl_status status)
@@ -75,35 +75,35 @@ static const char *phase_of(enum tt_asl_status status)
     return phases[status];
 }
 
-static bool put_end(const struct tt_journal *journal, const struct tt_asl_outcome *now)
+static bool set_result(const struct tt_journal *journal, const struct tt_asl_outcome *outcome)
 {
     struct tt_object *object = journal->object;
     yyjson_mut_doc *doc = object->doc;
-    bool is_good = now->status == TT_ASL_SUCCEEDED;
-    struct tt_str error = now->error.ptr != NULL ? now->error : TT_STR("");
-    struct tt_str cause = tt_str_head(now->cause, now->cause.ptr != NULL ? CAUSE_SIZE_MAX : 0);
+    bool succeeded = outcome->status == TT_ASL_SUCCEEDED;
+    struct tt_str error = outcome->error.ptr != NULL ? outcome->error : TT_STR("");
+    struct tt_str cause = tt_str_head(outcome->cause, outcome->cause.ptr != NULL ? CAUSE_SIZE_MAX : 0);
     const struct tt_condition complete = {.type = "Complete",
-                                          .status = is_good ? "True" : "False",
-                                          .reason = phase_of(now->status),
+                                          .status = succeeded ? "True" : "False",
+                                          .reason = phase_of(outcome->status),
                                           .message = cause};
-    return tt_journal_time(object, "status.completionTime", journal->now_ms) &&
-           (!is_good ||
-            tt_json_set(doc, object->root, "status.output", tt_json_copy(doc, now->output))) &&
+    return tt_journal_set_time(object, "status.completionTime", journal->now_ms) &&
+           (!succeeded ||
+            tt_json_set(doc, object->root, "status.output", tt_json_copy(doc, outcome->output))) &&
            (error.len == 0 || tt_json_set_str(doc, object->root, "status.error", error)) &&
            (cause.len == 0 || tt_json_set_str(doc, object->root, "status.cause", cause)) &&
            tt_object_set_condition(object, &complete, journal->now_ms, false);
 }
 
-bool tt_journal_phase(const struct tt_journal *journal, const struct tt_asl_outcome *now)
+bool tt_journal_phase(const struct tt_journal *journal, const struct tt_asl_outcome *outcome)
 {
     const struct tt_object *object = journal->object;
     return tt_json_mut_get(object->root, "status.completionTime") != NULL ||
            (tt_json_set_str(object->doc, object->root, "status.phase",
-                            tt_str_c(phase_of(now->status))) &&
-            (now->status == TT_ASL_RUNNING || put_end(journal, now)));
+                            tt_str_c(phase_of(outcome->status))) &&
+            (outcome->status == TT_ASL_RUNNING || set_result(journal, outcome)));
 }
 
-static bool is_asked_for_more(const struct tt_object *execution, bool has_ended)
+static bool has_pending_request(const struct tt_object *execution, bool has_ended)
 {
     return has_ended ? tt_json_mut_get_i64(execution->root, "spec.redrive", 0) >
                            tt_json_mut_get_i64(execution->root, "status.redriveCount", 0)
@@ -119,19 +119,19 @@ static uint64_t expiry_of(const struct tt_object *execution)
     return ttl_s >= 0 && tt_time_parse(end, &end_ms) ? end_ms + (uint64_t)ttl_s * 1000 : 0;
 }
 
-bool tt_journal_rest(const struct tt_object *object, const struct tt_asl_outcome *now, bool rests)
+bool tt_journal_set_idle(const struct tt_object *object, const struct tt_asl_outcome *outcome, bool is_idle)
 {
-    bool has_ended = now->status != TT_ASL_RUNNING;
-    uint64_t wake_ms = has_ended ? expiry_of(object) : now->wake_ms;
+    bool has_ended = outcome->status != TT_ASL_RUNNING;
+    uint64_t wake_ms = has_ended ? expiry_of(object) : outcome->wake_ms;
     (void)tt_json_remove_path(object->root, "status.observedGeneration"); /* may be absent */
     (void)tt_json_remove_path(object->root, "status.wakeTime");           /* may be absent */
-    if (!rests || (!has_ended && wake_ms == 0) || is_asked_for_more(object, has_ended)) {
+    if (!is_idle || (!has_ended && wake_ms == 0) || has_pending_request(object, has_ended)) {
         return true;
     }
     int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
     return tt_json_set(object->doc, object->root, "status.observedGeneration",
                        yyjson_mut_sint(object->doc, generation)) &&
-           (wake_ms == 0 || tt_journal_time(object, "status.wakeTime", wake_ms));
+           (wake_ms == 0 || tt_journal_set_time(object, "status.wakeTime", wake_ms));
 }
 
 bool tt_journal_is_cold(struct tt_str key, struct tt_str json)
@@ -186,7 +186,7 @@ struct tt_str tt_journal_machine_id(const struct tt_object *execution)
 
 /* ---- finalizer and context ---- */
 
-bool tt_journal_hold(const struct tt_object *object, bool holds)
+bool tt_journal_set_finalizer(const struct tt_object *object, bool is_present)
 {
     yyjson_mut_doc *doc = object->doc;
     yyjson_mut_val *list = tt_json_mut_get(object->root, "metadata.finalizers"), *item;
@@ -194,10 +194,10 @@ bool tt_journal_hold(const struct tt_object *object, bool holds)
     yyjson_mut_arr_foreach(list, i, count, item)
     {
         if (tt_str_eq_c(tt_json_mut_str_of(item), FINALIZER)) {
-            return holds || yyjson_mut_arr_remove(list, i) != NULL;
+            return is_present || yyjson_mut_arr_remove(list, i) != NULL;
         }
     }
-    if (!holds) {
+    if (!is_present) {
         return true;
     }
     if (list == NULL) {
@@ -231,14 +231,14 @@ struct tt_str tt_journal_task_prefix(const struct tt_object *execution)
     return tt_str_c(text != NULL ? text : "");
 }
 
-struct tt_asl_begin tt_journal_context(const struct tt_object *execution, yyjson_val *machine)
+struct tt_asl_execution_info tt_journal_context(const struct tt_object *execution, yyjson_val *machine)
 {
     struct tt_arena *arena = execution->arena;
     struct tt_str title = tt_json_mut_get_str(execution->root, "spec.title");
     struct tt_str name = title.len > 0 ? title : tt_object_name(execution);
     struct tt_str machine_name = tt_workflow_title(machine);
     int64_t redrives = tt_json_mut_get_i64(execution->root, "status.redriveCount", 0);
-    return (struct tt_asl_begin){.id = tt_execution_arn(arena, machine_name, name),
+    return (struct tt_asl_execution_info){.id = tt_execution_arn(arena, machine_name, name),
                                  .name = tt_workflow_execution_name(name),
                                  .role = tt_json_get_str(machine, "spec.roleArn"),
                                  .machine_id = tt_workflow_arn(arena, "stateMachine", machine_name),

@@ -20,14 +20,14 @@
 /* The hooks of one kind, for all of its versions. Only the three names are required. */
 struct tt_kind_hooks {
     struct tt_str group, kind, resource; /* set with TT_KIND */
-    struct tt_behaviour strategy;
+    struct tt_strategy strategy;
     struct tt_readiness readiness;
     /* Fields that are accepted but not fully supported. Ends with a NULL path. */
     const struct tt_field_warning *warnings;
     /* Adds the warnings that the table above cannot express. */
     void (*warn)(struct tt_issues *issues, yyjson_mut_val *root);
     /* Set if one version of this kind is stored as another group or version. */
-    const struct tt_home *storage_alias;
+    const struct tt_storage_alias *storage_alias;
     /* Why a Stack cannot manage objects of this kind, for the error message. NULL: it can. */
     const char *stack_rejection;
 };
@@ -41,7 +41,7 @@ struct tt_area {
     size_t kind_count;
     /* Defaulting and validation functions, which a type selects by name in its "rules". Each source
      * file has one table, which ends with a NULL name. The list ends with NULL. */
-    const struct tt_rule *const *rules;
+    const struct tt_rule *const *validators;
     /* Computed table cells, which a column selects with "#name". Ends with a NULL name. May be
      * NULL. */
     const struct cell_rendering *cells;

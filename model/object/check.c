@@ -10,7 +10,7 @@
 
 enum { MESSAGE_SIZE_MAX = 64 << 10, IMMUTABLE_VALUE_MAX = 128 };
 
-static const char *name_problem(const struct tt_kind *kind, struct tt_str name)
+static const char *name_error(const struct tt_kind *kind, struct tt_str name)
 {
     switch ((enum tt_name_rule)kind->name_rule) {
     case TT_NAME_LABEL:
@@ -35,7 +35,7 @@ static void check_names(const struct tt_object *object, struct tt_str old_name,
         tt_issues_add(causes, TT_ISSUE_REQUIRED, TT_STR("metadata.name"),
                       "Required value: name or generateName is required");
     } else if (!tt_str_eq(name, old_name)) {
-        const char *why = name_problem(object->kind, name);
+        const char *why = name_error(object->kind, name);
         if (why != NULL) {
             tt_issues_add(causes, TT_ISSUE_INVALID, TT_STR("metadata.name"),
                           "Invalid value: \"%.*s\": %s", TT_STR_ARG(tt_str_head(name, 260)), why);
@@ -106,14 +106,14 @@ struct tt_str tt_object_invalid_message(const struct tt_kind *kind, struct tt_st
     return copy != NULL ? tt_str(copy, buf.len) : TT_STR("the object is invalid");
 }
 
-static int verdict(const struct tt_object *object, struct tt_issues *causes, struct tt_err *err)
+static int finish_validation(const struct tt_object *object, struct tt_issues *causes, struct tt_err *err)
 {
     if (tt_issues_total(causes) == 0) {
         return TT_OK;
     }
-    causes->refusal =
+    causes->rejection =
         tt_object_invalid_message(object->kind, tt_object_name(object), causes, causes->arena);
-    return TT_FAIL(err, TT_EINVALID, "%.*s", TT_STR_ARG(causes->refusal));
+    return TT_FAIL(err, TT_EINVALID, "%.*s", TT_STR_ARG(causes->rejection));
 }
 
 /* Runs the schema validation that applies to every write. old is the stored object or NULL;
@@ -126,7 +126,7 @@ static void check_schema(const struct tt_object *object, yyjson_mut_val *old, bo
     kinds_validate(causes, kind->type, object->root, old, is_status);
     if (kind->schema != NULL &&
         schema_value_check(causes, kind->schema, object->root, NULL, &work)) {
-        schema_rules_judge(causes, schema_rules_of(kind), kind->schema, object->root, old, &work);
+        schema_rules_evaluate(causes, schema_rules_of(kind), kind->schema, object->root, old, &work);
     }
 }
 
@@ -136,7 +136,7 @@ int tt_object_validate(const struct tt_object *object, struct tt_issues *ret_cau
     check_names(object, TT_STR(""), ret_causes);
     check_finalizer_names(object, NULL, ret_causes);
     check_schema(object, NULL, false, ret_causes);
-    return verdict(object, ret_causes, err);
+    return finish_validation(object, ret_causes, err);
 }
 
 static void check_immutable_paths(const struct tt_object *object, const struct tt_object *old,
@@ -151,11 +151,11 @@ static void check_immutable_paths(const struct tt_object *object, const struct t
             causes->dropped++; /* fail closed */
             return;
         }
-        yyjson_mut_val *is = tt_json_mut_get(object->root, path);
-        if (!tt_json_equal(is, tt_json_mut_get(old->root, path))) {
+        yyjson_mut_val *value = tt_json_mut_get(object->root, path);
+        if (!tt_json_equal(value, tt_json_mut_get(old->root, path))) {
             tt_issues_add(causes, TT_ISSUE_INVALID, kind->immutable_paths[i],
                           "Invalid value: %s: field is immutable",
-                          is != NULL ? rule_show(&show, is) : "null");
+                          value != NULL ? rule_format_value(&show, value) : "null");
         }
     }
 }
@@ -180,7 +180,7 @@ static void check_finalizers(const struct tt_object *object, const struct tt_obj
     }
 }
 
-void tt_object_check_fixed(const struct tt_object *object, const struct tt_object *old,
+void tt_object_check_immutable(const struct tt_object *object, const struct tt_object *old,
                            struct tt_issues *ret_causes)
 {
     check_immutable_paths(object, old, ret_causes);
@@ -195,10 +195,10 @@ int tt_object_validate_update(const struct tt_object *object, const struct tt_ob
     check_finalizer_names(object, tt_json_mut_get(old->root, "metadata.finalizers"), ret_causes);
     check_schema(object, old->root, part == TT_PART_STATUS, ret_causes);
     if (part == TT_PART_MAIN) {
-        tt_object_check_fixed(object, old, ret_causes);
+        tt_object_check_immutable(object, old, ret_causes);
         check_finalizers(object, old, ret_causes);
     } else if (part == TT_PART_EPHEMERAL) {
         kinds_validate_ephemeral(ret_causes, object->root, old->root);
     }
-    return verdict(object, ret_causes, err);
+    return finish_validation(object, ret_causes, err);
 }

@@ -67,7 +67,7 @@ static yyjson_mut_val *condition_entry(struct tt_object *object, const char *typ
     return entry;
 }
 
-static bool says(yyjson_mut_val *entry, const char *member, struct tt_str text)
+static bool member_equals(yyjson_mut_val *entry, const char *member, struct tt_str text)
 {
     return tt_str_eq(tt_json_mut_get_str(entry, member), text);
 }
@@ -80,9 +80,9 @@ bool tt_object_set_condition(struct tt_object *object, const struct tt_condition
     if (entry == NULL) {
         return false;
     }
-    bool same_status = says(entry, "status", tt_str_c(condition->status));
-    bool same = same_status && says(entry, "reason", tt_str_c(condition->reason)) &&
-                says(entry, "message", condition->message);
+    bool same_status = member_equals(entry, "status", tt_str_c(condition->status));
+    bool same = same_status && member_equals(entry, "reason", tt_str_c(condition->reason)) &&
+                member_equals(entry, "message", condition->message);
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(now_ms, text));
     return (same_status || tt_json_put_str(doc, entry, TT_STR("lastTransitionTime"), now)) &&

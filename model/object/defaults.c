@@ -53,7 +53,7 @@ static bool fill_object(struct rule_default *ctx, const struct tt_type *type, yy
     return true;
 }
 
-static bool has_parts(const struct tt_type *type)
+static bool is_container(const struct tt_type *type)
 {
     return type->kind == TT_TYPE_OBJECT || type->kind == TT_TYPE_LIST || type->kind == TT_TYPE_MAP;
 }
@@ -65,7 +65,7 @@ static bool fill_value(struct rule_default *ctx, const struct tt_type *type, yyj
     if (type->kind == TT_TYPE_OBJECT) {
         return !type->has_defaults || !yyjson_mut_is_obj(val) || fill_object(ctx, type, val);
     }
-    if (type->kind == TT_TYPE_LIST && has_parts(type->item)) {
+    if (type->kind == TT_TYPE_LIST && is_container(type->item)) {
         yyjson_mut_arr_foreach(val, i, n, item)
         {
             if (!fill_value(ctx, type->item, item)) {
@@ -73,7 +73,7 @@ static bool fill_value(struct rule_default *ctx, const struct tt_type *type, yyj
             }
         }
     }
-    if (type->kind == TT_TYPE_MAP && has_parts(type->item)) {
+    if (type->kind == TT_TYPE_MAP && is_container(type->item)) {
         yyjson_mut_obj_foreach(val, i, n, key, item)
         {
             if (!fill_value(ctx, type->item, item)) {

@@ -17,11 +17,11 @@ static bool list_empty(yyjson_mut_val *list)
     return list == NULL || !yyjson_mut_is_arr(list) || yyjson_mut_arr_size(list) == 0;
 }
 
-static bool waits(const struct tt_object *object)
+static bool has_finalizers(const struct tt_object *object)
 {
-    const struct tt_behaviour *behaviour = tt_kind_behaviour(object->kind);
+    const struct tt_strategy *strategy = tt_kind_strategy(object->kind);
     return !list_empty(tt_json_mut_get(object->root, "metadata.finalizers")) ||
-           (behaviour->is_held != NULL && behaviour->is_held(object));
+           (strategy->blocks_removal != NULL && strategy->blocks_removal(object));
 }
 
 bool tt_object_add_finalizer(struct tt_object *object, struct tt_str finalizer)
@@ -82,8 +82,8 @@ static bool mark(struct tt_object *object, uint64_t now_ms, int64_t grace_second
         !tt_json_put_i64(object->doc, metadata_of(object), TT_STR("generation"), generation + 1)) {
         return false;
     }
-    const struct tt_behaviour *behaviour = tt_kind_behaviour(object->kind);
-    return behaviour->set_ending == NULL || behaviour->set_ending(object);
+    const struct tt_strategy *strategy = tt_kind_strategy(object->kind);
+    return strategy->set_terminating == NULL || strategy->set_terminating(object);
 }
 
 int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_options *options,
@@ -91,11 +91,11 @@ int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_
 {
     TT_ASSERT(object->root != NULL);
     TT_ASSERT(metadata_of(object) != NULL);
-    const struct tt_behaviour *behaviour = tt_kind_behaviour(object->kind);
-    int64_t grace = behaviour->grace_seconds != NULL
-                        ? behaviour->grace_seconds(object, options->grace_seconds)
+    const struct tt_strategy *strategy = tt_kind_strategy(object->kind);
+    int64_t grace = strategy->grace_seconds != NULL
+                        ? strategy->grace_seconds(object, options->grace_seconds)
                         : 0;
-    int r = behaviour->check_delete != NULL ? behaviour->check_delete(object, err) : TT_OK;
+    int r = strategy->check_delete != NULL ? strategy->check_delete(object, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
@@ -103,7 +103,7 @@ int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_
         if (!apply_propagation(object, options->propagation)) {
             return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to mark as deleted");
         }
-        if (!waits(object) && grace == 0) {
+        if (!has_finalizers(object) && grace == 0) {
             *ret_deletion = TT_DELETION_REMOVE;
             return TT_OK;
         }
@@ -114,7 +114,7 @@ int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_
         return TT_OK;
     }
     int64_t before = tt_json_mut_get_i64(object->root, "metadata.deletionGracePeriodSeconds", 0);
-    if (!waits(object) && grace == 0) {
+    if (!has_finalizers(object) && grace == 0) {
         *ret_deletion = TT_DELETION_REMOVE;
         return TT_OK;
     }
@@ -131,7 +131,7 @@ int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_
 
 bool tt_object_deletion_complete(const struct tt_object *object)
 {
-    return tt_object_is_deleting(object) && !waits(object) &&
+    return tt_object_is_deleting(object) && !has_finalizers(object) &&
            tt_json_mut_get_i64(object->root, "metadata.deletionGracePeriodSeconds", 0) == 0;
 }
 

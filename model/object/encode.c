@@ -76,7 +76,7 @@ static int encode_as_is(const struct tt_object *object, struct tt_buf *buf, uint
 
 /* Converts an object from a storage alias to its stored kind and validates it again, because an
  * alias can carry fields that its own validation does not cover. */
-static int enter_home(const struct tt_object *object, struct tt_object *ret_stored,
+static int convert_to_stored(const struct tt_object *object, struct tt_object *ret_stored,
                       struct tt_err *err)
 {
     struct tt_object stored = {
@@ -84,7 +84,7 @@ static int enter_home(const struct tt_object *object, struct tt_object *ret_stor
     struct tt_issues issues;
     tt_issues_init(&issues, object->arena);
     stored.root = tt_json_copy(object->doc, object->root);
-    if (stored.root == NULL || !tt_home_enter(object->kind->home, stored.doc, stored.root)) {
+    if (stored.root == NULL || !tt_storage_alias_to_stored(object->kind->alias, stored.doc, stored.root)) {
         return TT_TOO_LARGE(err, "the object");
     }
     int r = tt_object_adopt(&stored, TT_FIELDS_IGNORE, &issues, err);
@@ -97,7 +97,7 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
                      struct tt_err *err)
 {
     struct tt_object stored = *object;
-    int r = object->kind->home != NULL ? enter_home(object, &stored, err) : TT_OK;
+    int r = object->kind->alias != NULL ? convert_to_stored(object, &stored, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
@@ -160,23 +160,23 @@ void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t 
 /* Converts stored JSON to a storage alias or another version. With needs_defaults, also applies
  * defaults that were added to the CRD since the write. Returns "" and leaves *splice unchanged if
  * the arena is full. */
-static struct tt_str translate(const struct tt_kind *kind, struct tt_arena *arena,
-                               struct tt_str stored, bool is_late, uint32_t *splice)
+static struct tt_str convert_stored(const struct tt_kind *kind, struct tt_arena *arena,
+                               struct tt_str stored, bool needs_defaults, uint32_t *splice)
 {
     TT_AUTO_BUF struct tt_buf text;
     struct tt_object object;
-    uint32_t own;
+    uint32_t new_splice;
     tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
     if (tt_object_stored(kind, arena, stored, 0, &object, NULL) != TT_OK ||
-        (is_late && !kinds_fill_defaults(object.doc, kind->type, object.root, false))) {
+        (needs_defaults && !kinds_fill_defaults(object.doc, kind->type, object.root, false))) {
         return TT_STR("");
     }
     object.versions = NULL; /* not sent to clients */
-    if (encode_as_is(&object, &text, &own, NULL) != TT_OK) {
+    if (encode_as_is(&object, &text, &new_splice, NULL) != TT_OK) {
         return TT_STR("");
     }
     char *copy = tt_arena_strndup(arena, text.ptr, text.len);
-    *splice = copy != NULL ? own : *splice;
+    *splice = copy != NULL ? new_splice : *splice;
     return tt_str(copy, copy != NULL ? text.len : 0);
 }
 
@@ -184,14 +184,14 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored, uint64_t revision, uint32_t *splice)
 {
     struct tt_str head = kind->head;
-    bool is_late = revision < kind->defined_at && kind->type->has_defaults;
-    struct tt_str filled =
-        is_late ? translate(kind, arena, stored, true, splice) : TT_STR(""); /* never for a storage alias */
-    if (filled.len > 0) { /* otherwise serve it without the new defaults */
-        return filled;
+    bool needs_defaults = revision < kind->defined_at && kind->type->has_defaults;
+    struct tt_str defaulted =
+        needs_defaults ? convert_stored(kind, arena, stored, true, splice) : TT_STR(""); /* never for a storage alias */
+    if (defaulted.len > 0) { /* otherwise serve it without the new defaults */
+        return defaulted;
     }
-    if (kind->home != NULL || (kind->schema != NULL && tt_versions_in(stored))) {
-        return translate(kind, arena, stored, false, splice);
+    if (kind->alias != NULL || (kind->schema != NULL && tt_versions_present(stored))) {
+        return convert_stored(kind, arena, stored, false, splice);
     }
     stored = tt_renames_serve(arena, stored);
     if (stored.len == 0 || head.len == 0 || tt_str_starts(stored, head)) {

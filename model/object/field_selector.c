@@ -138,7 +138,7 @@ int tt_field_selector_check(const struct tt_field_selector *selector, const stru
 }
 
 int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selector *selector,
-                             const struct tt_home *home,
+                             const struct tt_storage_alias *alias,
                              const struct tt_field_selector **ret_selector, struct tt_err *err)
 {
     struct tt_field_selector *out = tt_arena_alloc(arena, sizeof *out);
@@ -146,7 +146,7 @@ int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selec
     bool ok = out != NULL && items != NULL;
     for (size_t i = 0; ok && i < selector->count; i++) {
         items[i] = selector->items[i];
-        items[i].dotted = tt_home_path(home, arena, selector->items[i].path);
+        items[i].dotted = tt_storage_alias_path(alias, arena, selector->items[i].path);
         items[i].path = tt_str_c(items[i].dotted);
         ok = items[i].dotted != NULL;
     }
@@ -158,7 +158,7 @@ int tt_field_selector_stored(struct tt_arena *arena, const struct tt_field_selec
     return TT_OK;
 }
 
-int tt_field_selector_demand(struct tt_arena *arena, const struct tt_field_selector *selector,
+int tt_field_selector_require(struct tt_arena *arena, const struct tt_field_selector *selector,
                              const char *path, struct tt_str value,
                              const struct tt_field_selector **ret_selector)
 {

@@ -49,9 +49,9 @@ struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt
     tt_buf_init(&buf, 64 << 10);
     tt_buf_c(&buf, "strict decoding error: ");
     const size_t start = buf.len;
-    for (int doubled = 0; doubled < 2; doubled++) { /* clients expect unknown fields before duplicates */
+    for (int duplicates = 0; duplicates < 2; duplicates++) { /* clients expect unknown fields before duplicates */
         for (size_t i = 0; i < issues->count; i++) {
-            if ((issues->items[i].kind == TT_ISSUE_DUPLICATE_FIELD) == (doubled == 1)) {
+            if ((issues->items[i].kind == TT_ISSUE_DUPLICATE_FIELD) == (duplicates == 1)) {
                 tt_buf_printf(&buf, "%s%.*s", buf.len > start ? ", " : "",
                               TT_STR_ARG(issues->items[i].message));
             }
@@ -77,8 +77,8 @@ static int decode_tree(struct decode *ctx, const struct tt_type *type, yyjson_mu
         return r;
     }
     if (validation == TT_FIELDS_STRICT && tt_issues_total(issues) > 0) {
-        issues->refusal = tt_object_strict_message(issues, issues->arena);
-        return TT_FAIL(ctx->err, TT_EBADREQUEST, "%.*s", TT_STR_ARG(issues->refusal));
+        issues->rejection = tt_object_strict_message(issues, issues->arena);
+        return TT_FAIL(ctx->err, TT_EBADREQUEST, "%.*s", TT_STR_ARG(issues->rejection));
     }
     return TT_OK;
 }
@@ -104,13 +104,13 @@ static int check_identity(struct tt_object *object, const char *member, struct t
 
 static void add_prefix(const struct tt_kind *kind, struct tt_issues *issues)
 {
-    if (issues->refusal.len == 0) {
+    if (issues->rejection.len == 0) {
         return;
     }
     const char *whole = tt_arena_printf(issues->arena, NOT_HANDLED_FMT ": %.*s",
                                         TT_STR_ARG(kind->kind), TT_STR_ARG(kind->version),
-                                        TT_STR_ARG(kind->kind), TT_STR_ARG(issues->refusal));
-    issues->refusal = whole ? tt_str_c(whole) : TT_STR("");
+                                        TT_STR_ARG(kind->kind), TT_STR_ARG(issues->rejection));
+    issues->rejection = whole ? tt_str_c(whole) : TT_STR("");
 }
 
 static int adopt(struct tt_object *object, enum tt_field_validation validation,
@@ -191,11 +191,11 @@ int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_
     if (kind->schema != NULL && !tt_versions_take(&object)) {
         return no_memory(err);
     }
-    bool is_other = kind->schema != NULL || kind->home != NULL;
-    if (kind->home != NULL && !tt_home_leave(kind->home, object.doc, object.root)) {
+    bool may_be_converted = kind->schema != NULL || kind->alias != NULL;
+    if (kind->alias != NULL && !tt_storage_alias_from_stored(kind->alias, object.doc, object.root)) {
         return no_memory(err);
     }
-    if (is_other && /* may be stored as another version; for custom resources, only apiVersion differs */
+    if (may_be_converted && /* may be stored as another version; for custom resources, only apiVersion differs */
         !tt_json_put_str(object.doc, object.root, TT_STR("apiVersion"), kind->api_version)) {
         return no_memory(err);
     }
@@ -267,7 +267,7 @@ static bool add_generated_name(struct tt_object *object, const char *suffix)
                            tt_str(name, base.len + SUFFIX_SIZE));
 }
 
-static int settle_namespace(struct tt_object *object, struct tt_str ns, struct tt_err *err)
+static int resolve_namespace(struct tt_object *object, struct tt_str ns, struct tt_err *err)
 {
     struct tt_str found = tt_object_namespace(object);
     if (found.len > 0 && !tt_str_eq(found, ns)) {
@@ -314,7 +314,7 @@ int tt_object_prepare_create(struct tt_object *object, const struct tt_object_cr
         return TT_FAIL(err, TT_EBADREQUEST,
                        "resourceVersion should not be set on objects to be created");
     }
-    int r = settle_namespace(object, params->ns, err);
+    int r = resolve_namespace(object, params->ns, err);
     if (r < 0) {
         return r;
     }
@@ -334,7 +334,7 @@ int tt_object_prepare_create(struct tt_object *object, const struct tt_object_cr
 }
 
 /* Copies the server-owned fields from the stored object. */
-static bool take_server_fields(struct tt_object *object, const struct tt_object *old)
+static bool copy_server_fields(struct tt_object *object, const struct tt_object *old)
 {
     yyjson_mut_val *metadata = metadata_of(object), *was = metadata_of(old);
     drop_server_fields(metadata);
@@ -369,7 +369,7 @@ static int check_same_object(const struct tt_object *object, const struct tt_obj
     return TT_OK;
 }
 
-static bool is_no_tag(struct tt_str name)
+static bool is_not_tags(struct tt_str name)
 {
     return !tt_str_eq(name, TT_STR("tags"));
 }
@@ -404,16 +404,16 @@ static bool spec_changed(yyjson_mut_val *a, yyjson_mut_val *b)
 static bool is_next_generation(const struct tt_object *object, const struct tt_object *old)
 {
     return spec_changed(object->root, old->root) &&
-           (!tt_kind_behaviour(object->kind)->has_tags ||
+           (!tt_kind_strategy(object->kind)->has_tags ||
             differ(tt_json_mut_get(object->root, "spec"), tt_json_mut_get(old->root, "spec"),
-                   is_no_tag));
+                   is_not_tags));
 }
 
 static int update_main(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
     tt_renames_convert_as(object->kind, object->root); /* a controller's edit is not decoded */
     bool ok =
-        take_server_fields(object, old) &&
+        copy_server_fields(object, old) &&
         tt_json_put_str(object->doc, metadata_of(object), TT_STR("name"), tt_object_name(old));
     if (ok && object->kind->has_status) {
         yyjson_mut_val *status = yyjson_mut_obj_get(old->root, "status");
@@ -437,10 +437,10 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
 /* Reports whether a status write may also set annotations, as in Kubernetes. This excludes kinds
  * whose status agents write, tutti's own kinds, whose annotations affect behaviour, custom
  * resources, and storage aliases, whose annotations hold parts of the spec. */
-static bool takes_notes(const struct tt_kind *kind)
+static bool status_sets_annotations(const struct tt_kind *kind)
 {
-    enum tt_agent_right agents = tt_kind_behaviour(kind)->agents;
-    return kind->schema == NULL && kind->home == NULL && agents != TT_AGENT_PODS &&
+    enum tt_agent_permission agents = tt_kind_strategy(kind)->agents;
+    return kind->schema == NULL && kind->alias == NULL && agents != TT_AGENT_PODS &&
            agents != TT_AGENT_NODE && agents != TT_AGENT_VOLUMES &&
            !tt_str_ends(kind->group, TT_STR(".tutti.dev"));
 }
@@ -449,11 +449,11 @@ static bool takes_notes(const struct tt_kind *kind)
 static int update_status(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
     yyjson_mut_val *status = yyjson_mut_obj_get(object->root, "status");
-    yyjson_mut_val *notes = yyjson_mut_obj_get(metadata_of(object), "annotations");
+    yyjson_mut_val *annotations = yyjson_mut_obj_get(metadata_of(object), "annotations");
     yyjson_mut_val *root = tt_json_copy(object->doc, old->root);
-    if (root == NULL || (notes != NULL && takes_notes(object->kind) &&
+    if (root == NULL || (annotations != NULL && status_sets_annotations(object->kind) &&
                          !tt_json_put(object->doc, yyjson_mut_obj_get(root, "metadata"),
-                                      TT_STR("annotations"), notes))) {
+                                      TT_STR("annotations"), annotations))) {
         return no_memory(err);
     }
     (void)tt_json_remove_path(root, "metadata.resourceVersion"); /* may be absent */
@@ -513,7 +513,7 @@ int tt_object_prepare_update(struct tt_object *object, const struct tt_object *o
     if (!ensure_metadata(object)) {
         return no_memory(err);
     }
-    int r = settle_namespace(object, tt_object_namespace(old), err);
+    int r = resolve_namespace(object, tt_object_namespace(old), err);
     if (r == TT_OK) {
         r = check_same_object(object, old, err);
     }

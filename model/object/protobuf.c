@@ -110,7 +110,7 @@ static bool read_item(struct reader *r, struct item *ret)
 
 /* Reports whether a message parses completely. Check this before find_field, which cannot
  * distinguish a truncated message from a shorter one. */
-static bool is_whole(struct tt_str message)
+static bool is_complete(struct tt_str message)
 {
     struct reader r = {message};
     struct item item;
@@ -124,7 +124,7 @@ static bool is_whole(struct tt_str message)
 
 /* Finds the last field with this number in a small, complete message such as a Quantity, a Time or
  * a map entry. */
-static bool pick(struct tt_str message, uint64_t number, enum wire wire, struct item *ret)
+static bool find_field(struct tt_str message, uint64_t number, enum wire wire, struct item *ret)
 {
     struct reader r = {message};
     struct item item;
@@ -138,13 +138,13 @@ static bool pick(struct tt_str message, uint64_t number, enum wire wire, struct 
     return found;
 }
 
-static int64_t pick_int(struct tt_str message, uint64_t number)
+static int64_t find_int(struct tt_str message, uint64_t number)
 {
     struct item item;
-    return pick(message, number, WIRE_VARINT, &item) ? (int64_t)item.value : 0;
+    return find_field(message, number, WIRE_VARINT, &item) ? (int64_t)item.value : 0;
 }
 
-static int make_text(struct conversion *c, struct tt_str text, yyjson_mut_val **ret)
+static int new_string(struct conversion *c, struct tt_str text, yyjson_mut_val **ret)
 {
     if (!tt_utf8_valid(text) || (text.len > 0 && memchr(text.ptr, 0, text.len) != NULL)) {
         return malformed(c->err, "a string is not valid UTF-8 text");
@@ -153,7 +153,7 @@ static int make_text(struct conversion *c, struct tt_str text, yyjson_mut_val **
     return *ret != NULL ? TT_OK : no_memory(c);
 }
 
-static int make_base64(struct conversion *c, struct tt_str bytes, yyjson_mut_val **ret)
+static int new_base64(struct conversion *c, struct tt_str bytes, yyjson_mut_val **ret)
 {
     char *text = tt_arena_alloc(c->arena, tt_base64_encoded_size(bytes.len) + 1);
     if (text == NULL) {
@@ -165,10 +165,10 @@ static int make_base64(struct conversion *c, struct tt_str bytes, yyjson_mut_val
 }
 
 /* Converts a Timestamp {1 seconds, 2 nanos}. For an empty message, *ret stays NULL. */
-static int make_time(struct conversion *c, struct tt_str message, bool micro, yyjson_mut_val **ret)
+static int new_time(struct conversion *c, struct tt_str message, bool micro, yyjson_mut_val **ret)
 {
     char text[TT_TIME_TEXT_SIZE];
-    int64_t seconds = pick_int(message, 1), nanos = pick_int(message, 2);
+    int64_t seconds = find_int(message, 1), nanos = find_int(message, 2);
     if (message.len == 0) {
         return TT_OK;
     }
@@ -177,27 +177,27 @@ static int make_time(struct conversion *c, struct tt_str message, bool micro, yy
     }
     const struct tt_time time = {
         .wall_s = seconds, .fraction = (uint32_t)(nanos / 1000), .digits = micro ? 6 : 0};
-    return make_text(c, tt_str(text, tt_time_write(&time, text)), ret);
+    return new_string(c, tt_str(text, tt_time_write(&time, text)), ret);
 }
 
-static int make_int_or_string(struct conversion *c, struct tt_str message, yyjson_mut_val **ret)
+static int new_int_or_string(struct conversion *c, struct tt_str message, yyjson_mut_val **ret)
 {
     struct item item;
-    if (pick_int(message, 1) == 0) {
-        *ret = yyjson_mut_sint(c->doc, (int32_t)pick_int(message, 2));
+    if (find_int(message, 1) == 0) {
+        *ret = yyjson_mut_sint(c->doc, (int32_t)find_int(message, 2));
         return *ret != NULL ? TT_OK : no_memory(c);
     }
-    return make_text(c, pick(message, 3, WIRE_BYTES, &item) ? item.bytes : TT_STR(""), ret);
+    return new_string(c, find_field(message, 3, WIRE_BYTES, &item) ? item.bytes : TT_STR(""), ret);
 }
 
-static int make_duration(struct conversion *c, struct tt_str message, yyjson_mut_val **ret)
+static int new_duration(struct conversion *c, struct tt_str message, yyjson_mut_val **ret)
 {
     char text[TT_DURATION_TEXT_SIZE];
-    size_t len = tt_duration_format(pick_int(message, 1), text);
-    return make_text(c, tt_str(text, len), ret);
+    size_t len = tt_duration_format(find_int(message, 1), text);
+    return new_string(c, tt_str(text, len), ret);
 }
 
-static int make_object(struct conversion *c, const struct tt_type *type, struct tt_str message,
+static int new_object(struct conversion *c, const struct tt_type *type, struct tt_str message,
                        unsigned depth, yyjson_mut_val **ret)
 {
     if (depth >= TT_JSON_DEPTH_MAX) {
@@ -233,7 +233,7 @@ static bool wire_fits(const struct tt_type *type, enum wire wire)
     return wire == WIRE_BYTES;
 }
 
-static int make_number(struct conversion *c, const struct tt_type *type, uint64_t value,
+static int new_number(struct conversion *c, const struct tt_type *type, uint64_t value,
                        yyjson_mut_val **ret)
 {
     double real;
@@ -246,7 +246,7 @@ static int make_number(struct conversion *c, const struct tt_type *type, uint64_
 }
 
 /* Reports whether type is a scalar in JSON but a message on the wire. */
-static bool is_picked(const struct tt_type *type)
+static bool is_wrapped_scalar(const struct tt_type *type)
 {
     return type->kind == TT_TYPE_QUANTITY || type->kind == TT_TYPE_INT_OR_STRING ||
            type->kind == TT_TYPE_TIME || type->kind == TT_TYPE_MICRO_TIME ||
@@ -254,17 +254,17 @@ static bool is_picked(const struct tt_type *type)
 }
 
 /* Converts an arbitrary JSON value, which is encoded as text in field 1 of a message. */
-static int make_any(struct conversion *c, struct tt_str message, yyjson_mut_val **ret)
+static int new_any(struct conversion *c, struct tt_str message, yyjson_mut_val **ret)
 {
     struct item raw;
     yyjson_mut_doc *doc = NULL;
-    if (!is_whole(message)) {
+    if (!is_complete(message)) {
         return malformed(c->err, "a message is truncated");
     }
-    if (!pick(message, 1, WIRE_BYTES, &raw) || raw.bytes.len == 0) {
+    if (!find_field(message, 1, WIRE_BYTES, &raw) || raw.bytes.len == 0) {
         return TT_OK; /* absent */
     }
-    int r = tt_json_parse(c->arena, raw.bytes, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, c->err);
+    int r = tt_json_parse(c->arena, raw.bytes, TT_JSON_DUPLICATES_REJECT, NULL, &doc, c->err);
     if (r == TT_OK) {
         *ret = tt_json_copy(c->doc, yyjson_mut_doc_get_root(doc));
         r = *ret != NULL ? TT_OK : no_memory(c);
@@ -280,33 +280,33 @@ static int convert_value(struct conversion *c, const struct tt_type *type, const
     if (!wire_fits(type, item->wire)) {
         return malformed(c->err, "a field has the wrong wire type");
     }
-    if (is_picked(type) && !is_whole(item->bytes)) {
+    if (is_wrapped_scalar(type) && !is_complete(item->bytes)) {
         return malformed(c->err, "a message is truncated");
     }
     switch (type->kind) {
     case TT_TYPE_STRING:
-        return make_text(c, item->bytes, ret);
+        return new_string(c, item->bytes, ret);
     case TT_TYPE_INT32:
     case TT_TYPE_INT64:
     case TT_TYPE_BOOL:
     case TT_TYPE_NUMBER:
-        return make_number(c, type, item->value, ret);
+        return new_number(c, type, item->value, ret);
     case TT_TYPE_QUANTITY:
-        return make_text(c, pick(item->bytes, 1, WIRE_BYTES, &inner) ? inner.bytes : TT_STR("0"),
+        return new_string(c, find_field(item->bytes, 1, WIRE_BYTES, &inner) ? inner.bytes : TT_STR("0"),
                          ret);
     case TT_TYPE_INT_OR_STRING:
-        return make_int_or_string(c, item->bytes, ret);
+        return new_int_or_string(c, item->bytes, ret);
     case TT_TYPE_TIME:
     case TT_TYPE_MICRO_TIME:
-        return make_time(c, item->bytes, type->kind == TT_TYPE_MICRO_TIME, ret);
+        return new_time(c, item->bytes, type->kind == TT_TYPE_MICRO_TIME, ret);
     case TT_TYPE_DURATION:
-        return make_duration(c, item->bytes, ret);
+        return new_duration(c, item->bytes, ret);
     case TT_TYPE_BYTES:
-        return make_base64(c, item->bytes, ret);
+        return new_base64(c, item->bytes, ret);
     case TT_TYPE_OBJECT:
-        return make_object(c, type, item->bytes, depth, ret);
+        return new_object(c, type, item->bytes, depth, ret);
     case TT_TYPE_ANY:
-        return make_any(c, item->bytes, ret);
+        return new_any(c, item->bytes, ret);
     case TT_TYPE_LIST: /* never an element of a list or map */
     case TT_TYPE_MAP:
         break;
@@ -354,11 +354,11 @@ static int convert_entry(struct conversion *c, const struct tt_field *field,
     if (item->wire != WIRE_BYTES) {
         return malformed(c->err, "a map entry has the wrong wire type");
     }
-    if (!is_whole(item->bytes)) {
+    if (!is_complete(item->bytes)) {
         return malformed(c->err, "a map entry is truncated");
     }
-    int r = make_text(c, pick(item->bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR(""), &key);
-    (void)pick(item->bytes, 2, WIRE_BYTES, &value); /* absent means the zero value */
+    int r = new_string(c, find_field(item->bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR(""), &key);
+    (void)find_field(item->bytes, 2, WIRE_BYTES, &value); /* absent means the zero value */
     if (r == TT_OK) {
         r = convert_value(c, field->type->item, &value, depth + 1, &val);
     }
@@ -378,22 +378,22 @@ static bool is_zero(yyjson_mut_val *val)
 
 /* Converts a JSONSchemaPropsOrBool {1 allows, 2 schema} to true, false or a schema. The schema has
  * the type of the enclosing message. */
-static int convert_choice(struct conversion *c, const struct tt_type *type,
+static int convert_schema_or_bool(struct conversion *c, const struct tt_type *type,
                           const struct tt_field *field, struct tt_str message, yyjson_mut_val *out,
                           unsigned depth)
 {
     struct item schema;
-    yyjson_mut_val *val = yyjson_mut_bool(c->doc, pick_int(message, 1) != 0);
-    int r = pick(message, 2, WIRE_BYTES, &schema) ? make_object(c, type, schema.bytes, depth, &val)
+    yyjson_mut_val *val = yyjson_mut_bool(c->doc, find_int(message, 1) != 0);
+    int r = find_field(message, 2, WIRE_BYTES, &schema) ? new_object(c, type, schema.bytes, depth, &val)
                                                   : TT_OK;
     return r == TT_OK && !tt_json_put(c->doc, out, field->name, val) ? no_memory(c) : r;
 }
 
-static bool is_choice(const struct tt_field *field, const struct item *item)
+static bool is_schema_or_bool(const struct tt_field *field, const struct item *item)
 {
     struct item allows;
-    return field->type->kind == TT_TYPE_ANY && item->wire == WIRE_BYTES && is_whole(item->bytes) &&
-           pick(item->bytes, 1, WIRE_VARINT, &allows);
+    return field->type->kind == TT_TYPE_ANY && item->wire == WIRE_BYTES && is_complete(item->bytes) &&
+           find_field(item->bytes, 1, WIRE_VARINT, &allows);
 }
 
 static int convert_field(struct conversion *c, const struct tt_field *field,
@@ -447,8 +447,8 @@ static int convert_message(struct conversion *c, const struct tt_type *type, uin
             embeds |= is_embedded(field, inline_path(inlined, &item));
         }
         int r = TT_OK;
-        if (found != NULL && is_choice(found, &item)) {
-            r = convert_choice(c, type, found, item.bytes, out, depth);
+        if (found != NULL && is_schema_or_bool(found, &item)) {
+            r = convert_schema_or_bool(c, type, found, item.bytes, out, depth);
         } else if (found != NULL) {
             r = convert_field(c, found, &item, out, depth);
         } else if (embeds && item.wire == WIRE_BYTES) {
@@ -504,14 +504,14 @@ int tt_proto_body_to_json(const struct tt_kinds *kinds, struct tt_str body, stru
         return malformed(err, "the k8s prefix is missing");
     }
     struct tt_str envelope = tt_str_skip(body, MAGIC_SIZE);
-    if (!is_whole(envelope)) {
+    if (!is_complete(envelope)) {
         return malformed(err, "the envelope is truncated");
     }
-    if (!pick(envelope, 1, WIRE_BYTES, &meta) || !is_whole(meta.bytes)) {
+    if (!find_field(envelope, 1, WIRE_BYTES, &meta) || !is_complete(meta.bytes)) {
         return malformed(err, "the envelope has no type");
     }
-    struct tt_str api = pick(meta.bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR("");
-    struct tt_str kind = pick(meta.bytes, 2, WIRE_BYTES, &part) ? part.bytes : TT_STR("");
+    struct tt_str api = find_field(meta.bytes, 1, WIRE_BYTES, &part) ? part.bytes : TT_STR("");
+    struct tt_str kind = find_field(meta.bytes, 2, WIRE_BYTES, &part) ? part.bytes : TT_STR("");
     if (!tt_utf8_valid(api) || !tt_utf8_valid(kind)) {
         return malformed(err, "the envelope's type is not valid UTF-8");
     }
@@ -522,7 +522,7 @@ int tt_proto_body_to_json(const struct tt_kinds *kinds, struct tt_str body, stru
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     struct conversion c = {.arena = arena, .err = err};
-    struct tt_str bytes = pick(envelope, 2, WIRE_BYTES, &raw) ? raw.bytes : TT_STR("");
+    struct tt_str bytes = find_field(envelope, 2, WIRE_BYTES, &raw) ? raw.bytes : TT_STR("");
     int r = convert_body(&c, type, bytes, api, kind);
     if (r < 0) {
         return r;

@@ -7,11 +7,11 @@
 
 bool ready_is_observed(yyjson_val *root, char missing[TT_MISSING_SIZE])
 {
-    bool is_seen = tt_json_get_i64(root, "status.observedGeneration", 0) >=
+    bool is_observed = tt_json_get_i64(root, "status.observedGeneration", 0) >=
                    tt_json_get_i64(root, "metadata.generation", 0);
     (void)snprintf(missing, TT_MISSING_SIZE, "%s", /* cannot truncate */
-                   is_seen ? "" : "the latest change has not been observed yet");
-    return is_seen;
+                   is_observed ? "" : "the latest change has not been observed yet");
+    return is_observed;
 }
 
 bool ready_is_true(yyjson_val *condition)
@@ -32,17 +32,17 @@ bool ready_is_complete(yyjson_val *root, yyjson_val *failure, char missing[TT_MI
     return missing[0] == '\0';
 }
 
-static bool is_condition_true(bool is_ours, yyjson_val *root, char missing[TT_MISSING_SIZE])
+static bool is_condition_true(bool needs_condition, yyjson_val *root, char missing[TT_MISSING_SIZE])
 {
     yyjson_val *condition = tt_condition_find(root, "Ready");
     struct tt_str message = tt_json_get_str(condition, "message");
     missing[0] = '\0';
     if (condition == NULL) {
-        (void)snprintf(missing, TT_MISSING_SIZE, "%s", is_ours ? "not reconciled yet" : "");
+        (void)snprintf(missing, TT_MISSING_SIZE, "%s", needs_condition ? "not reconciled yet" : "");
     } else if (!ready_is_true(condition)) {
         (void)snprintf(missing, TT_MISSING_SIZE, "%.*s",
                        TT_STR_ARG(message.len > 0 ? message : TT_STR("not ready")));
-    } else if (is_ours && tt_json_get(root, "status.observedGeneration") != NULL) {
+    } else if (needs_condition && tt_json_get(root, "status.observedGeneration") != NULL) {
         return ready_is_observed(root, missing); /* a Site only reports and has no such field */
     }
     return missing[0] == '\0';
@@ -59,7 +59,7 @@ bool tt_object_is_ready(struct tt_str group, struct tt_str kind, yyjson_val *roo
     return is_condition_true(needs_condition, root, ret_missing);
 }
 
-bool tt_kind_is_work(struct tt_str group, struct tt_str kind)
+bool tt_kind_runs_to_completion(struct tt_str group, struct tt_str kind)
 {
     return tt_hooks_by_kind(group, kind)->readiness.find_failure != NULL;
 }

@@ -23,7 +23,7 @@ bool tt_object_is_ready(struct tt_str group, struct tt_str kind, yyjson_val *roo
                         char ret_missing[TT_MISSING_SIZE]);
 /* Reports whether objects of the kind run to completion and have their own deadline, as Jobs and
  * Executions do. */
-bool tt_kind_is_work(struct tt_str group, struct tt_str kind);
+bool tt_kind_runs_to_completion(struct tt_str group, struct tt_str kind);
 /* Reports whether an object that runs to completion has failed permanently, so that waiting is
  * pointless. */
 bool tt_object_has_failed(struct tt_str group, struct tt_str kind, yyjson_val *root);

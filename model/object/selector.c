@@ -42,16 +42,16 @@ static void skip_space(struct parser *p)
 static bool accept(struct parser *p, const char *token)
 {
     skip_space(p);
-    struct tt_str want = tt_str_c(token);
-    if (!tt_str_starts(p->text, want)) {
+    struct tt_str expected = tt_str_c(token);
+    if (!tt_str_starts(p->text, expected)) {
         return false;
     }
-    p->text = tt_str_skip(p->text, want.len);
+    p->text = tt_str_skip(p->text, expected.len);
     return true;
 }
 
 /* Consumes and returns the next run of characters that are not operators or whitespace. */
-static struct tt_str word(struct parser *p)
+static struct tt_str next_word(struct parser *p)
 {
     skip_space(p);
     size_t len = 0;
@@ -63,7 +63,7 @@ static struct tt_str word(struct parser *p)
     return found;
 }
 
-static int syntax(struct parser *p, const char *expected)
+static int syntax_error(struct parser *p, const char *expected)
 {
     return TT_FAIL(p->err, TT_EBADREQUEST,
                    "unable to parse requirement: found '%.*s', expected: %s",
@@ -105,17 +105,17 @@ static int parse_values(struct parser *p, size_t *ret_count)
 {
     size_t count = 0;
     if (!accept(p, "(")) {
-        return syntax(p, "'('");
+        return syntax_error(p, "'('");
     }
     do {
         if (count == TT_SELECTOR_TERMS_MAX) {
             return TT_FAIL(p->err, TT_EBADREQUEST, "a requirement may have at most %d values",
                            (int)TT_SELECTOR_TERMS_MAX);
         }
-        p->values[count++] = word(p);
+        p->values[count++] = next_word(p);
     } while (accept(p, ","));
     if (!accept(p, ")")) {
-        return syntax(p, "',' or ')'");
+        return syntax_error(p, "',' or ')'");
     }
     *ret_count = count;
     return TT_OK;
@@ -124,33 +124,33 @@ static int parse_values(struct parser *p, size_t *ret_count)
 static int parse_requirement(struct parser *p)
 {
     if (accept(p, "!")) {
-        return add_requirement(p, word(p), OP_NOT_EXISTS, 0);
+        return add_requirement(p, next_word(p), OP_NOT_EXISTS, 0);
     }
-    struct tt_str key = word(p);
+    struct tt_str key = next_word(p);
     size_t count = 1;
     if (accept(p, "==") || accept(p, "=")) {
-        p->values[0] = word(p);
+        p->values[0] = next_word(p);
         return add_requirement(p, key, OP_IN, 1);
     }
     if (accept(p, "!=")) {
-        p->values[0] = word(p);
+        p->values[0] = next_word(p);
         return add_requirement(p, key, OP_NOT_IN, 1);
     }
     skip_space(p);
     if (p->text.len == 0 || p->text.ptr[0] == ',') {
         return add_requirement(p, key, OP_EXISTS, 0);
     }
-    struct tt_str name = word(p);
+    struct tt_str name = next_word(p);
     bool in = tt_str_eq(name, TT_STR("in"));
     if (!in && !tt_str_eq(name, TT_STR("notin"))) {
-        return syntax(p, "in, notin, =, ==, !=");
+        return syntax_error(p, "in, notin, =, ==, !=");
     }
     int r = parse_values(p, &count);
     return r == TT_OK ? add_requirement(p, key, in ? OP_IN : OP_NOT_IN, count) : r;
 }
 
 /* Allocates a selector for count_max requirements with up to values_max values each. */
-static bool make_room(struct parser *p, size_t count_max, size_t values_max)
+static bool alloc_selector(struct parser *p, size_t count_max, size_t values_max)
 {
     p->out = tt_arena_alloc(p->arena, sizeof *p->out);
     p->values = tt_arena_alloc(p->arena, values_max * sizeof *p->values);
@@ -176,7 +176,7 @@ int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
     }
     char *copy = tt_arena_strndup(arena, text.ptr, text.len);
     struct parser p = {.arena = arena, .err = err};
-    if (copy == NULL || !make_room(&p, TT_SELECTOR_TERMS_MAX, TT_SELECTOR_TERMS_MAX)) {
+    if (copy == NULL || !alloc_selector(&p, TT_SELECTOR_TERMS_MAX, TT_SELECTOR_TERMS_MAX)) {
         return no_memory(err);
     }
     p.text = tt_str(copy, text.len);
@@ -188,7 +188,7 @@ int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
     } while (accept(&p, ","));
     skip_space(&p);
     if (p.text.len > 0) {
-        return syntax(&p, "',' or end of string");
+        return syntax_error(&p, "',' or end of string");
     }
     *ret_selector = p.out;
     return TT_OK;
@@ -231,7 +231,7 @@ static int from_expression(struct parser *p, yyjson_mut_val *item)
 }
 
 /* Returns the largest number of values in any expression, clamped to 1..TT_SELECTOR_TERMS_MAX. */
-static size_t most_values(yyjson_mut_val *expressions)
+static size_t max_values(yyjson_mut_val *expressions)
 {
     size_t most = 1, i, n;
     yyjson_mut_val *item;
@@ -246,16 +246,16 @@ static size_t most_values(yyjson_mut_val *expressions)
 int tt_label_selector_from(struct tt_arena *arena, yyjson_mut_val *value,
                            const struct tt_label_selector **ret_selector, struct tt_err *err)
 {
-    static const struct tt_label_selector nobody = {.nothing = true};
+    static const struct tt_label_selector match_none = {.nothing = true};
     if (value == NULL || yyjson_mut_is_null(value)) {
-        *ret_selector = &nobody;
+        *ret_selector = &match_none;
         return TT_OK;
     }
     struct parser p = {.arena = arena, .err = err};
     yyjson_mut_val *labels = yyjson_mut_obj_get(value, "matchLabels");
     yyjson_mut_val *expressions = yyjson_mut_obj_get(value, "matchExpressions");
     size_t count = yyjson_mut_obj_size(labels) + yyjson_mut_arr_size(expressions);
-    if (!make_room(&p, tt_size_min(count, TT_SELECTOR_TERMS_MAX), most_values(expressions))) {
+    if (!alloc_selector(&p, tt_size_min(count, TT_SELECTOR_TERMS_MAX), max_values(expressions))) {
         return no_memory(err);
     }
     size_t i, n;
@@ -299,7 +299,7 @@ bool tt_label_selector_empty(const struct tt_label_selector *selector)
 
 /* Reports whether a label value satisfies a requirement. value.ptr is NULL if the label is
  * absent. */
-static bool holds(const struct requirement *requirement, struct tt_str value)
+static bool is_satisfied(const struct requirement *requirement, struct tt_str value)
 {
     bool found = false;
     switch (requirement->op) {
@@ -322,7 +322,7 @@ bool tt_label_selector_match(const struct tt_label_selector *selector, yyjson_mu
     bool match = !selector->nothing;
     for (size_t i = 0; match && i < selector->count; i++) {
         const struct requirement *item = &selector->items[i];
-        match = holds(item, tt_json_mut_str_of(tt_json_member(labels, item->key)));
+        match = is_satisfied(item, tt_json_mut_str_of(tt_json_member(labels, item->key)));
     }
     return match;
 }
@@ -332,7 +332,7 @@ bool tt_label_selector_imatch(const struct tt_label_selector *selector, yyjson_v
     bool match = !selector->nothing;
     for (size_t i = 0; match && i < selector->count; i++) {
         const struct requirement *item = &selector->items[i];
-        match = holds(item, tt_json_str_of(yyjson_obj_getn(labels, item->key.ptr, item->key.len)));
+        match = is_satisfied(item, tt_json_str_of(yyjson_obj_getn(labels, item->key.ptr, item->key.len)));
     }
     return match;
 }

@@ -6,7 +6,7 @@
 
 enum { MESSAGE_MAX = 4096 };
 
-static void text(struct tt_json_writer *w, const char *key, struct tt_str value)
+static void write_nonempty(struct tt_json_writer *w, const char *key, struct tt_str value)
 {
     if (value.len > 0) {
         tt_json_str(w, key, value);
@@ -20,7 +20,7 @@ static void write_causes(struct tt_json_writer *w, const struct tt_issues *cause
         tt_json_object(w, NULL);
         tt_json_c(w, "reason", tt_issue_reason(causes->items[i].kind));
         tt_json_str(w, "message", causes->items[i].message);
-        text(w, "field", causes->items[i].field);
+        write_nonempty(w, "field", causes->items[i].field);
         tt_json_object_end(w);
     }
     tt_json_array_end(w);
@@ -38,15 +38,15 @@ void tt_status_write(struct tt_buf *buf, const struct tt_status *status)
     tt_json_object(&w, "metadata");
     tt_json_object_end(&w);
     tt_json_c(&w, "status", success ? "Success" : "Failure");
-    text(&w, "message", status->message);
-    text(&w, "reason", status->reason);
+    write_nonempty(&w, "message", status->message);
+    write_nonempty(&w, "reason", status->reason);
     if (status->name.len + status->group.len + status->resource.len + status->uid.len > 0 ||
         causes || status->retry_after_s > 0) {
         tt_json_object(&w, "details");
-        text(&w, "name", status->name);
-        text(&w, "group", status->group);
-        text(&w, "kind", status->resource);
-        text(&w, "uid", status->uid);
+        write_nonempty(&w, "name", status->name);
+        write_nonempty(&w, "group", status->group);
+        write_nonempty(&w, "kind", status->resource);
+        write_nonempty(&w, "uid", status->uid);
         if (causes) {
             write_causes(&w, status->causes);
         }

@@ -13,12 +13,12 @@
 #include "model/object/object.h"
 
 /* What a node's agent may do with objects of the kind; see api/auth/agent.c. */
-enum tt_agent_right {
+enum tt_agent_permission {
     TT_AGENT_NOTHING = 0,
     TT_AGENT_NODE,    /* its own Node */
     TT_AGENT_LEASE,   /* its own Lease */
     TT_AGENT_PODS,    /* pods bound to its node */
-    TT_AGENT_NEEDED,  /* read those that its existing pods reference */
+    TT_AGENT_REFERENCED,  /* read those that its existing pods reference */
     TT_AGENT_TOKENS,  /* request tokens for its pods' accounts */
     TT_AGENT_EVENTS,  /* Events about its node and its pods */
     TT_AGENT_VOLUMES, /* read all; write status of those on its node */
@@ -27,7 +27,7 @@ enum tt_agent_right {
 };
 
 /* What a site may do with objects of the kind; see api/auth/site.c. */
-enum tt_site_right {
+enum tt_site_permission {
     TT_SITE_NOTHING = 0,
     TT_SITE_SELF,       /* read its own Site and write its status */
     TT_SITE_DELIVERIES, /* read and write status in its namespace */
@@ -36,32 +36,32 @@ enum tt_site_right {
 /* Prefix of the namespace that holds a site's Deliveries. The site's name follows. */
 #define TT_SITE_NAMESPACE "site-"
 
-struct tt_behaviour {
-    enum tt_agent_right agents; /* permissions of node agents */
-    enum tt_site_right sites;   /* permissions of sites */
+struct tt_strategy {
+    enum tt_agent_permission agents; /* permissions of node agents */
+    enum tt_site_permission sites;   /* permissions of sites */
     /* Encrypted at rest, never shown to a server, and deleted last with its namespace, because
      * external cleanup may need it. */
-    bool is_sealed;
+    bool is_encrypted;
     bool has_tags; /* changes to spec.tags keep the generation */
-    const char *const *lasting; /* undeletable names, NULL-terminated; may be NULL */
+    const char *const *protected_names; /* undeletable names, NULL-terminated; may be NULL */
     /* Returns TT_ECONFLICT and the reason if the object is still needed and must not be deleted.
      * May be NULL. */
     int (*check_delete)(const struct tt_object *object, struct tt_err *err);
     /* Returns the grace period for a deletion in seconds, or 0 to delete immediately. requested < 0
      * selects the object's default. NULL: always 0. */
-    int64_t (*grace_seconds)(const struct tt_object *object, int64_t asked);
+    int64_t (*grace_seconds)(const struct tt_object *object, int64_t requested);
     /* Reports whether anything other than metadata.finalizers blocks removal. May be NULL. */
-    bool (*is_held)(const struct tt_object *object);
+    bool (*blocks_removal)(const struct tt_object *object);
     /* Updates the status when the object is first marked as deleted. Returns false if the arena is
      * full. May be NULL. */
-    bool (*set_ending)(struct tt_object *object);
+    bool (*set_terminating)(struct tt_object *object);
     /* Converts deprecated fields to their replacements, so that merges match. Returns false if the
      * arena is full. NULL: only a pod template, if any, is normalized. */
-    bool (*fold)(yyjson_mut_doc *doc, yyjson_mut_val *root);
+    bool (*normalize)(yyjson_mut_doc *doc, yyjson_mut_val *root);
 };
 
 /* Return the strategy of a resource or kind, or the zero strategy if it has no row; never NULL. */
-const struct tt_behaviour *tt_behaviour_of(struct tt_str group, struct tt_str resource);
-const struct tt_behaviour *tt_kind_behaviour(const struct tt_kind *kind);
+const struct tt_strategy *tt_strategy_of(struct tt_str group, struct tt_str resource);
+const struct tt_strategy *tt_kind_strategy(const struct tt_kind *kind);
 
 #endif

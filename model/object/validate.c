@@ -15,9 +15,9 @@ enum { SHOW_SIZE_MAX = 128 };
 static void validate_value(struct rule_check *ctx, const struct tt_type *type, yyjson_mut_val *val,
                            const struct tt_field_path *path);
 
-static const struct tt_rule *find_rule(const struct tt_area *area, struct tt_str name)
+static const struct tt_rule *find_validator(const struct tt_area *area, struct tt_str name)
 {
-    for (const struct tt_rule *const *table = area->rules; *table != NULL; table++) {
+    for (const struct tt_rule *const *table = area->validators; *table != NULL; table++) {
         for (const struct tt_rule *rule = *table; rule->name != NULL; rule++) {
             if (tt_str_eq_c(name, rule->name)) {
                 return rule;
@@ -31,7 +31,7 @@ const struct tt_rule *kinds_rule(struct tt_str name)
 {
     const struct tt_rule *rule = NULL;
     for (size_t i = 0; rule == NULL && kinds_areas[i] != NULL; i++) {
-        rule = find_rule(kinds_areas[i], name);
+        rule = find_validator(kinds_areas[i], name);
     }
     return rule;
 }
@@ -49,7 +49,7 @@ void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt
     tt_issues_add(ctx->causes, kind, at, "%s", size < 0 ? "invalid" : text);
 }
 
-const char *rule_show(struct rule_check *ctx, yyjson_mut_val *val)
+const char *rule_format_value(struct rule_check *ctx, yyjson_mut_val *val)
 {
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 1 << 20);
@@ -95,7 +95,7 @@ static void check_enum(struct rule_check *ctx, const struct tt_field *field, yyj
         len += n > 0 ? (size_t)n : 0;
     }
     rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "", "Unsupported value: %s: supported values: %s",
-               rule_show(ctx, val), list);
+               rule_format_value(ctx, val), list);
 }
 
 static void check_limits(struct rule_check *ctx, const struct tt_field *field, yyjson_mut_val *val,
@@ -131,13 +131,13 @@ static void check_map_format(struct rule_check *ctx, const struct tt_field *fiel
         const char *why = format_check_key(field->format, tt_json_mut_str_of(key));
         if (why != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %s",
-                       rule_show(ctx, key), why);
+                       rule_format_value(ctx, key), why);
         }
         why = yyjson_mut_is_str(item) ? format_check_value(field->format, tt_json_mut_str_of(item))
                                       : NULL;
         if (why != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %s",
-                       rule_show(ctx, item), why);
+                       rule_format_value(ctx, item), why);
         }
     }
 }
@@ -164,7 +164,7 @@ static void check_format(struct rule_check *ctx, const struct tt_field *field, y
     struct tt_str text = tt_json_mut_str_of(val);
     const char *why = text.len > 0 ? format_check(field->format, text) : NULL;
     if (why != NULL) {
-        rule_cause(ctx, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %s", rule_show(ctx, val),
+        rule_cause(ctx, TT_ISSUE_INVALID, path, "", "Invalid value: %s: %s", rule_format_value(ctx, val),
                    why);
     }
 }

@@ -62,16 +62,16 @@ static const struct tt_field_warning pod_spec_warnings[] = {
     {.path = NULL},
 };
 
-enum { FINDINGS_SIZE_MAX = 4 << 10 };
+enum { VIOLATIONS_SIZE_MAX = 4 << 10 };
 
-struct advising {
+struct matcher {
     struct tt_issues *issues;           /* borrowed; receives the warnings */
     struct tt_arena *arena;             /* the object's; holds field paths */
     const struct tt_field_warning *row; /* the row being matched */
-    enum tt_pod_security wished;        /* Pod Security level of the namespace */
+    enum tt_pod_security warn_level;        /* Pod Security level of the namespace */
 };
 
-static bool says_something(yyjson_mut_val *val, const char *value)
+static bool matches_value(yyjson_mut_val *val, const char *value)
 {
     if (value != NULL) {
         return yyjson_mut_is_false(val) ? strcmp(value, "false") == 0
@@ -87,30 +87,30 @@ static bool says_something(yyjson_mut_val *val, const char *value)
     return !yyjson_mut_is_ctn(val) || yyjson_mut_get_len(val) > 0;
 }
 
-static void look(struct advising *ctx, yyjson_mut_val *val, struct tt_str rest,
+static void match(struct matcher *ctx, yyjson_mut_val *val, struct tt_str rest,
                  const struct tt_field_path *path);
 
-static void look_at_member(struct advising *ctx, yyjson_mut_val *object, struct tt_str name,
+static void match_member(struct matcher *ctx, yyjson_mut_val *object, struct tt_str name,
                            struct tt_str rest, const struct tt_field_path *path)
 {
     const struct tt_field_path here = {.parent = path, .name = name};
     yyjson_mut_val *val = yyjson_mut_obj_getn(object, name.ptr, name.len);
     if (val != NULL) {
-        look(ctx, val, rest, &here);
+        match(ctx, val, rest, &here);
     }
 }
 
 /* Matches val, which is at path, against rest, the remainder of the current row's path. */
-static void look(struct advising *ctx, yyjson_mut_val *val, struct tt_str rest,
+static void match(struct matcher *ctx, yyjson_mut_val *val, struct tt_str rest,
                  const struct tt_field_path *path)
 {
     struct tt_field_path item_at = {.parent = path};
     struct tt_str name;
     yyjson_mut_val *item;
     size_t count;
-    bool is_list_of_words = ctx->row->value != NULL && yyjson_mut_is_arr(val);
-    if (rest.len == 0 && !is_list_of_words) {
-        if (says_something(val, ctx->row->value)) {
+    bool is_value_list = ctx->row->value != NULL && yyjson_mut_is_arr(val);
+    if (rest.len == 0 && !is_value_list) {
+        if (matches_value(val, ctx->row->value)) {
             struct tt_str field = tt_field_path_format(path, ctx->arena);
             tt_issues_add(ctx->issues, TT_ISSUE_NOT_SUPPORTED, field, "%.*s: %s", TT_STR_ARG(field),
                           ctx->row->text);
@@ -120,30 +120,30 @@ static void look(struct advising *ctx, yyjson_mut_val *val, struct tt_str rest,
     if (yyjson_mut_is_arr(val)) {
         yyjson_mut_arr_foreach(val, item_at.index, count, item)
         {
-            look(ctx, item, rest, &item_at);
+            match(ctx, item, rest, &item_at);
         }
         return;
     }
     (void)tt_str_cut(&rest, '.', &name); /* rest is not empty */
     if (tt_str_eq_c(name, "containers")) {
-        look_at_member(ctx, val, TT_STR("initContainers"), rest, path);
+        match_member(ctx, val, TT_STR("initContainers"), rest, path);
     }
-    look_at_member(ctx, val, name, rest, path);
+    match_member(ctx, val, name, rest, path);
 }
 
-static void look_for_all(struct advising *ctx, const struct tt_field_warning *table,
+static void match_table(struct matcher *ctx, const struct tt_field_warning *table,
                          yyjson_mut_val *val, const struct tt_field_path *path)
 {
     if (table == NULL || val == NULL) {
         return;
     }
     for (ctx->row = table; ctx->row->path != NULL; ctx->row++) {
-        look(ctx, val, tt_str_c(ctx->row->path), path);
+        match(ctx, val, tt_str_c(ctx->row->path), path);
     }
 }
 
 /* Warns about amounts that Kubernetes accepts with a warning, such as fractional bytes. */
-static void look_at_amounts(struct advising *ctx, yyjson_mut_val *spec,
+static void warn_amounts(struct matcher *ctx, yyjson_mut_val *spec,
                             const struct tt_field_path *path)
 {
     static const char *const lists[] = {"initContainers", "containers"};
@@ -155,14 +155,14 @@ static void look_at_amounts(struct advising *ctx, yyjson_mut_val *spec,
         yyjson_mut_val *container;
         yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, lists[i]), here.index, count, container)
         {
-            kinds_advise_amounts(ctx->issues, yyjson_mut_obj_get(container, "resources"),
+            kinds_warn_amounts(ctx->issues, yyjson_mut_obj_get(container, "resources"),
                                  &resources);
         }
     }
 }
 
 /* Warns about emptyDir.sizeLimit, which is enforced only for the Memory medium. */
-static void look_at_sizes(struct advising *ctx, yyjson_mut_val *spec,
+static void warn_size_limits(struct matcher *ctx, yyjson_mut_val *spec,
                           const struct tt_field_path *path)
 {
     static const struct tt_field_warning row = {"sizeLimit", NULL, TT_WARN_NO_LIMIT};
@@ -175,75 +175,75 @@ static void look_at_sizes(struct advising *ctx, yyjson_mut_val *spec,
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(spec, "volumes"), item_at.index, count, volume)
     {
         yyjson_mut_val *empty = yyjson_mut_obj_get(volume, "emptyDir");
-        if (!says_something(yyjson_mut_obj_get(empty, "medium"), "Memory")) {
-            look(ctx, empty, tt_str_c(row.path), &here);
+        if (!matches_value(yyjson_mut_obj_get(empty, "medium"), "Memory")) {
+            match(ctx, empty, tt_str_c(row.path), &here);
         }
     }
 }
 
 /* Warns about violations of the namespace's Pod Security warn level. */
-static void look_at_security(struct advising *ctx, yyjson_mut_val *spec)
+static void warn_security(struct matcher *ctx, yyjson_mut_val *spec)
 {
     TT_AUTO_BUF struct tt_buf found;
-    tt_buf_init(&found, FINDINGS_SIZE_MAX);
-    tt_pod_security_check(ctx->wished, NULL, spec, &found);
+    tt_buf_init(&found, VIOLATIONS_SIZE_MAX);
+    tt_pod_security_check(ctx->warn_level, NULL, spec, &found);
     if (found.len > 0) {
         tt_issues_add(ctx->issues, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "would violate PodSecurity \"%s:latest\": %.*s",
-                      tt_pod_security_name(ctx->wished), TT_STR_ARG(tt_buf_view(&found)));
+                      tt_pod_security_name(ctx->warn_level), TT_STR_ARG(tt_buf_view(&found)));
     }
 }
 
-static void look_at_pod(struct advising *ctx, yyjson_mut_val *spec,
+static void warn_pod(struct matcher *ctx, yyjson_mut_val *spec,
                         const struct tt_field_path *path)
 {
-    look_at_security(ctx, spec);
-    look_for_all(ctx, pod_spec_warnings, spec, path);
-    look_at_amounts(ctx, spec, path);
-    look_at_sizes(ctx, spec, path);
+    warn_security(ctx, spec);
+    match_table(ctx, pod_spec_warnings, spec, path);
+    warn_amounts(ctx, spec, path);
+    warn_size_limits(ctx, spec, path);
 }
 
 enum { TEMPLATE_DEPTH = 5 };
 
 /* Checks the object's pod template, at any of its possible paths. */
-static void look_at_template(struct advising *ctx, const struct tt_object *object)
+static void warn_template(struct matcher *ctx, const struct tt_object *object)
 {
-    static const char *const places[][TEMPLATE_DEPTH] = {
+    static const char *const paths[][TEMPLATE_DEPTH] = {
         {"spec", "template", "spec"},
         {"template", "spec"},
         {"spec", "jobTemplate", "spec", "template", "spec"}};
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         struct tt_field_path path[TEMPLATE_DEPTH];
         yyjson_mut_val *val = object->root;
         size_t depth = 0;
-        while (depth < TEMPLATE_DEPTH && places[i][depth] != NULL) {
+        while (depth < TEMPLATE_DEPTH && paths[i][depth] != NULL) {
             path[depth] = (struct tt_field_path){.parent = depth > 0 ? &path[depth - 1] : NULL,
-                                                 .name = tt_str_c(places[i][depth])};
-            val = yyjson_mut_obj_get(val, places[i][depth++]);
+                                                 .name = tt_str_c(paths[i][depth])};
+            val = yyjson_mut_obj_get(val, paths[i][depth++]);
         }
         if (val != NULL) {
-            look_at_pod(ctx, val, &path[depth - 1]);
+            warn_pod(ctx, val, &path[depth - 1]);
         }
     }
 }
 
-void tt_object_advise(const struct tt_object *object, enum tt_pod_security wished,
+void tt_object_warnings(const struct tt_object *object, enum tt_pod_security warn_level,
                       struct tt_issues *ret_issues)
 {
-    struct advising ctx = {.issues = ret_issues, .arena = object->arena, .wished = wished};
+    struct matcher ctx = {.issues = ret_issues, .arena = object->arena, .warn_level = warn_level};
     const struct tt_kind *kind = object->kind;
     const struct tt_field_path spec = {.name = TT_STR("spec")};
     if (kind->schema != NULL) {
         return; /* no warnings for custom resources */
     }
     if (kind->group.len == 0 && tt_str_eq_c(kind->kind, "Pod")) {
-        look_at_pod(&ctx, tt_json_mut_get(object->root, "spec"), &spec);
+        warn_pod(&ctx, tt_json_mut_get(object->root, "spec"), &spec);
         return;
     }
     const struct tt_kind_hooks *hooks = tt_kind_hooks(kind);
-    look_for_all(&ctx, hooks->warnings, object->root, NULL);
+    match_table(&ctx, hooks->warnings, object->root, NULL);
     if (hooks->warn != NULL) {
         hooks->warn(ret_issues, object->root);
     }
-    look_at_template(&ctx, object);
+    warn_template(&ctx, object);
 }

@@ -50,7 +50,7 @@ static struct kinds_place item_of(struct kinds_place at)
 
 /* Charges the quadratic cost of looking up count names among count names, so that one object cannot
  * stall the server. Returns false if the budget is exhausted. */
-static bool afford(struct kinds_fields *ctx, size_t count)
+static bool charge(struct kinds_fields *ctx, size_t count)
 {
     if (count > STEPS_MAX / (count + 1) || ctx->steps + count * count > STEPS_MAX) {
         ctx->is_full = true;
@@ -122,7 +122,7 @@ static struct items items_of(struct kinds_fields *ctx, struct kinds_place at, yy
     if (items.count == 0) {
         return items;
     }
-    items.at = afford(ctx, items.count) ? tt_arena_alloc(ctx->arena, items.count * sizeof *items.at)
+    items.at = charge(ctx, items.count) ? tt_arena_alloc(ctx->arena, items.count * sizeof *items.at)
                                         : NULL;
     if (items.at == NULL) {
         ctx->is_full = true;
@@ -162,23 +162,23 @@ static void put(struct kinds_fields *ctx, yyjson_mut_val *obj, struct tt_str nam
 /* Appends an entry without checking for duplicates. The names come from one object, so they are
  * distinct. */
 static void add(struct kinds_fields *ctx, yyjson_mut_val *set, struct tt_str key,
-                yyjson_mut_val *below)
+                yyjson_mut_val *children)
 {
     yyjson_mut_val *name = yyjson_mut_strncpy(ctx->doc, key.ptr, key.len);
-    if (name == NULL || below == NULL || !yyjson_mut_obj_add(set, name, below)) {
+    if (name == NULL || children == NULL || !yyjson_mut_obj_add(set, name, children)) {
         ctx->is_full = true;
     }
 }
 
 static void add_member(struct kinds_fields *ctx, yyjson_mut_val *set, struct tt_str name,
-                       yyjson_mut_val *below)
+                       yyjson_mut_val *children)
 {
     const char *key = tt_arena_printf(ctx->arena, "f:%.*s", TT_STR_ARG(name));
     if (key == NULL) {
         ctx->is_full = true;
         return;
     }
-    add(ctx, set, tt_str(key, name.len + 2), below);
+    add(ctx, set, tt_str(key, name.len + 2), children);
 }
 
 /* Adds the field itself to its set of children. */
@@ -195,7 +195,7 @@ static bool includes_itself(yyjson_mut_val *set)
            (yyjson_mut_obj_size(set) == 0 || tt_json_member(set, TT_STR(".")) != NULL);
 }
 
-void kinds_fields_unite(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more)
+void kinds_fields_union(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more)
 {
     yyjson_mut_obj_iter mine = yyjson_mut_obj_iter_with(set);
     size_t i, n;
@@ -210,7 +210,7 @@ void kinds_fields_unite(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mu
             continue;
         }
         bool both = includes_itself(same) || includes_itself(theirs);
-        kinds_fields_unite(ctx, same, theirs);
+        kinds_fields_union(ctx, same, theirs);
         if (both) {
             include(ctx, same);
         }
@@ -251,17 +251,17 @@ static yyjson_mut_val *fields_of_list(struct kinds_fields *ctx, struct kinds_pla
         struct item *item = &items.at[i];
         items.next = 0;
         if (item->key.len == 0) {
-            ctx->fault = tt_arena_printf(ctx->arena, "an item of %.*s is missing a list key",
+            ctx->error = tt_arena_printf(ctx->arena, "an item of %.*s is missing a list key",
                                          TT_STR_ARG(at.field->name));
         } else if (find(&items, item->key) != item) {
-            ctx->fault =
+            ctx->error =
                 tt_arena_printf(ctx->arena, "duplicate entries for key %.*s of %.*s",
                                 TT_STR_ARG(tt_str_head(tt_str_skip(item->key, 2), SHOWN_SIZE_MAX)),
                                 TT_STR_ARG(at.field->name));
         } else {
-            yyjson_mut_val *below = kinds_fields_of(ctx, item_of(at), item->val);
-            include(ctx, below);
-            add(ctx, set, item->key, below);
+            yyjson_mut_val *children = kinds_fields_of(ctx, item_of(at), item->val);
+            include(ctx, children);
+            add(ctx, set, item->key, children);
         }
     }
     return items.count > 0 ? set : NULL;
@@ -275,26 +275,26 @@ yyjson_mut_val *kinds_fields_of(struct kinds_fields *ctx, struct kinds_place at,
     }
     yyjson_mut_val *set = yyjson_mut_obj(ctx->doc);
     ctx->is_full = ctx->is_full || set == NULL;
-    if (!has_members(at, val) || ctx->is_full || !afford(ctx, yyjson_mut_obj_size(val))) {
+    if (!has_members(at, val) || ctx->is_full || !charge(ctx, yyjson_mut_obj_size(val))) {
         return set;
     }
     size_t i, n;
     yyjson_mut_val *key, *member;
     yyjson_mut_obj_foreach(val, i, n, key, member)
     {
-        yyjson_mut_val *below =
+        yyjson_mut_val *children =
             kinds_fields_of(ctx, member_of(at, tt_json_mut_str_of(key)), member);
-        if (below != NULL) {
+        if (children != NULL) {
             if (declared(at, tt_json_mut_str_of(key)) == NULL) {
-                include(ctx, below);
+                include(ctx, children);
             }
-            add_member(ctx, set, tt_json_mut_str_of(key), below);
+            add_member(ctx, set, tt_json_mut_str_of(key), children);
         }
     }
     return set;
 }
 
-static yyjson_mut_val *differ_below(struct kinds_fields *ctx, struct kinds_place at,
+static yyjson_mut_val *differ_child(struct kinds_fields *ctx, struct kinds_place at,
                                     yyjson_mut_val *const both[2], unsigned differences)
 {
     if (both[0] != NULL) {
@@ -312,12 +312,12 @@ static void differ_lists(struct kinds_fields *ctx, struct kinds_place at,
     for (size_t i = 0; i < now.count && !ctx->is_full; i++) {
         struct item *old = find(&was, now.at[i].key);
         yyjson_mut_val *const both[2] = {old != NULL ? old->val : NULL, now.at[i].val};
-        yyjson_mut_val *below = differ_below(ctx, item_of(at), both, differences);
-        if (below != NULL && old == NULL) {
-            include(ctx, below);
+        yyjson_mut_val *children = differ_child(ctx, item_of(at), both, differences);
+        if (children != NULL && old == NULL) {
+            include(ctx, children);
         }
-        if (below != NULL && now.at[i].key.len > 0) {
-            put(ctx, set, now.at[i].key, below);
+        if (children != NULL && now.at[i].key.len > 0) {
+            put(ctx, set, now.at[i].key, children);
         }
     }
 }
@@ -333,9 +333,9 @@ static void differ_members(struct kinds_fields *ctx, struct kinds_place at,
     {
         struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *const both[2] = {yyjson_mut_obj_iter_getn(&was, name.ptr, name.len), now};
-        yyjson_mut_val *below = differ_below(ctx, member_of(at, name), both, differences);
-        if (below != NULL) {
-            add_member(ctx, set, name, below);
+        yyjson_mut_val *children = differ_child(ctx, member_of(at, name), both, differences);
+        if (children != NULL) {
+            add_member(ctx, set, name, children);
         }
     }
 }
@@ -349,7 +349,7 @@ yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place
         return NULL;
     }
     if (has_members(at, was_now[0]) && has_members(at, was_now[1])) {
-        if (afford(ctx, yyjson_mut_obj_size(was_now[1]))) {
+        if (charge(ctx, yyjson_mut_obj_size(was_now[1]))) {
             differ_members(ctx, at, was_now, differences, set);
         }
     } else if (has_items(at, was_now[0]) && has_items(at, was_now[1])) {
@@ -365,7 +365,7 @@ yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place
 /* ---- merging ---- */
 
 static yyjson_mut_val *merged(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
-                              yyjson_mut_val *wish);
+                              yyjson_mut_val *desired);
 
 static void append(struct kinds_fields *ctx, yyjson_mut_val *arr, yyjson_mut_val *val)
 {
@@ -378,17 +378,17 @@ static void append(struct kinds_fields *ctx, yyjson_mut_val *arr, yyjson_mut_val
  * order. Other items keep their positions, so that alternating appliers do not reorder each other's
  * items. */
 static yyjson_mut_val *merge_lists(struct kinds_fields *ctx, struct kinds_place at,
-                                   yyjson_mut_val *live, yyjson_mut_val *wish)
+                                   yyjson_mut_val *live, yyjson_mut_val *desired)
 {
     struct items old = items_of(ctx, at, live);
-    struct items wished = items_of(ctx, at, wish);
+    struct items desired_items = items_of(ctx, at, desired);
     yyjson_mut_val *result = yyjson_mut_arr(ctx->doc);
-    struct items slots = wished;
+    struct items slots = desired_items;
     size_t taken = 0;
-    for (size_t i = 0; i < old.count + wished.count && !ctx->is_full; i++) {
+    for (size_t i = 0; i < old.count + desired_items.count && !ctx->is_full; i++) {
         bool is_slot = i >= old.count || find(&slots, old.at[i].key) != NULL;
-        if (is_slot && taken < wished.count) {
-            const struct item *item = &wished.at[taken++];
+        if (is_slot && taken < desired_items.count) {
+            const struct item *item = &desired_items.at[taken++];
             struct item *same = find(&old, item->key);
             append(ctx, result,
                    same != NULL
@@ -403,31 +403,31 @@ static yyjson_mut_val *merge_lists(struct kinds_fields *ctx, struct kinds_place 
 
 /* Returns live after merging desired into it, or the value that replaces live. */
 static yyjson_mut_val *merged(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
-                              yyjson_mut_val *wish)
+                              yyjson_mut_val *desired)
 {
-    if (has_members(at, live) && has_members(at, wish)) {
-        kinds_fields_merge(ctx, at, live, wish);
+    if (has_members(at, live) && has_members(at, desired)) {
+        kinds_fields_merge(ctx, at, live, desired);
         return live;
     }
-    if (has_items(at, live) && has_items(at, wish)) {
-        return merge_lists(ctx, at, live, wish);
+    if (has_items(at, live) && has_items(at, desired)) {
+        return merge_lists(ctx, at, live, desired);
     }
-    return tt_json_equal(live, wish) ? live : tt_json_copy(ctx->doc, wish);
+    return tt_json_equal(live, desired) ? live : tt_json_copy(ctx->doc, desired);
 }
 
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
-                        yyjson_mut_val *wish)
+                        yyjson_mut_val *desired)
 {
     size_t i, n;
     yyjson_mut_val *key, *val;
-    yyjson_mut_obj_foreach(wish, i, n, key, val)
+    yyjson_mut_obj_foreach(desired, i, n, key, val)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        yyjson_mut_val *is = tt_json_member(live, name);
-        yyjson_mut_val *becomes =
-            is != NULL ? merged(ctx, member_of(at, name), is, val) : tt_json_copy(ctx->doc, val);
-        if (becomes != is || becomes == NULL) {
-            put(ctx, live, name, becomes);
+        yyjson_mut_val *current = tt_json_member(live, name);
+        yyjson_mut_val *result =
+            current != NULL ? merged(ctx, member_of(at, name), current, val) : tt_json_copy(ctx->doc, val);
+        if (result != current || result == NULL) {
+            put(ctx, live, name, result);
         }
     }
 }
@@ -454,11 +454,11 @@ static void prune_list(struct kinds_fields *ctx, struct kinds_place at, yyjson_m
 /* Reports whether an unowned value is removed whole, including its defaulted fields. Maps and
  * non-atomic lists (labels, finalizers) are pruned entry by entry, because the control plane also
  * writes them. So are the top-level members of an object. */
-static bool goes_whole(struct kinds_place parent, struct kinds_place at, yyjson_mut_val *val)
+static bool is_pruned_whole(struct kinds_place parent, struct kinds_place at, yyjson_mut_val *val)
 {
-    bool is_part = parent.field == NULL && declared(parent, TT_STR("metadata")) != NULL;
+    bool is_top_level = parent.field == NULL && declared(parent, TT_STR("metadata")) != NULL;
     bool is_map = has_members(at, val) && (at.type == NULL || at.type->kind != TT_TYPE_OBJECT);
-    return !is_part && !is_map && !has_items(at, val);
+    return !is_top_level && !is_map && !has_items(at, val);
 }
 
 static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
@@ -475,7 +475,7 @@ static void prune_members(struct kinds_fields *ctx, struct kinds_place at, yyjso
             continue; /* "." */
         }
         yyjson_mut_val *val = tt_json_member(live, name);
-        bool is_whole = both[1] == NULL && goes_whole(at, member_of(at, name), val);
+        bool is_whole = both[1] == NULL && is_pruned_whole(at, member_of(at, name), val);
         if (!is_whole) {
             kinds_fields_prune(ctx, member_of(at, name), val, both);
         }

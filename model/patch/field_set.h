@@ -20,7 +20,7 @@ struct kinds_fields {
     struct tt_arena *arena; /* the arena of doc */
     size_t steps;           /* upper bound of lookup steps so far */
     bool is_full;           /* the result is incomplete */
-    const char *fault;      /* list error, in the arena; NULL: none */
+    const char *error;      /* list error, in the arena; NULL: none */
 };
 /* The position of a value in the schema. All zero if it is unknown. */
 struct kinds_place {
@@ -39,14 +39,14 @@ yyjson_mut_val *kinds_fields_differ(struct kinds_fields *ctx, struct kinds_place
                                     unsigned differences) TT_MUST_USE;
 /* Merges desired into live, which must be an object in ctx->doc. */
 void kinds_fields_merge(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
-                        yyjson_mut_val *wish);
+                        yyjson_mut_val *desired);
 /* Removes from live the fields that are in dropped_kept[0] but not in dropped_kept[1], which may be
  * NULL. */
 void kinds_fields_prune(struct kinds_fields *ctx, struct kinds_place at, yyjson_mut_val *live,
                         yyjson_mut_val *const dropped_kept[2]);
 
 /* Adds the fields of more to set. */
-void kinds_fields_unite(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more);
+void kinds_fields_union(struct kinds_fields *ctx, yyjson_mut_val *set, yyjson_mut_val *more);
 /* Removes the fields of less, and their children, from set. less may be NULL. */
 void kinds_fields_subtract(yyjson_mut_val *set, yyjson_mut_val *less);
 

@@ -168,13 +168,13 @@ static void record(struct owners *o, struct tt_str manager, const char *operatio
 }
 
 /* Removes fields from every entry except `except`, which may be NULL. */
-static void lose(struct owners *o, yyjson_mut_val *fields, const yyjson_mut_val *but)
+static void release(struct owners *o, yyjson_mut_val *fields, const yyjson_mut_val *except)
 {
     size_t i, n;
     yyjson_mut_val *entry;
     yyjson_mut_arr_foreach(o->managed, i, n, entry)
     {
-        if (entry != but) {
+        if (entry != except) {
             kinds_fields_subtract(fields_in(entry), fields);
         }
     }
@@ -197,7 +197,7 @@ static int finish(struct owners *o, struct tt_object *object, struct tt_err *err
 /* ---- conflicts ---- */
 
 /* Appends a FieldsV1 key to a path as ".name", `[name="web"]` or `[="x"]`. */
-static struct tt_str step_below(struct tt_arena *arena, struct tt_str path, struct tt_str key)
+static struct tt_str append_step(struct tt_arena *arena, struct tt_str path, struct tt_str key)
 {
     struct tt_str rest = tt_str_skip(key, key.len < 2 ? key.len : 2);
     yyjson_mut_doc *doc = NULL;
@@ -208,7 +208,7 @@ static struct tt_str step_below(struct tt_arena *arena, struct tt_str path, stru
         tt_buf_char(&buf, '.');
         tt_buf_str(&buf, rest);
     } else if (tt_str_starts(key, TT_STR("k:")) &&
-               tt_json_parse(arena, rest, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) == TT_OK) {
+               tt_json_parse(arena, rest, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) == TT_OK) {
         size_t i, n;
         yyjson_mut_val *name, *val;
         yyjson_mut_obj_foreach(yyjson_mut_doc_get_root(doc), i, n, name, val)
@@ -227,7 +227,7 @@ static struct tt_str step_below(struct tt_arena *arena, struct tt_str path, stru
 }
 
 /* Adds one conflict for each changed field that the entry owns. */
-static void compare(struct tt_issues *conflicts, yyjson_mut_val *entry,
+static void add_conflicts(struct tt_issues *conflicts, yyjson_mut_val *entry,
                     yyjson_mut_val *const changed_owned[2], struct tt_str path)
 {
     size_t i, n;
@@ -239,9 +239,9 @@ static void compare(struct tt_issues *conflicts, yyjson_mut_val *entry,
         if (both[1] == NULL) {
             continue;
         }
-        struct tt_str field = step_below(conflicts->arena, path, tt_json_mut_str_of(key));
+        struct tt_str field = append_step(conflicts->arena, path, tt_json_mut_str_of(key));
         if (yyjson_mut_obj_size(changed) > 0) {
-            compare(conflicts, entry, both, field);
+            add_conflicts(conflicts, entry, both, field);
             continue;
         }
         bool applies = tt_str_eq_c(tt_json_mut_get_str(entry, "operation"), "Apply");
@@ -270,8 +270,8 @@ static struct tt_str conflict_message(const struct tt_issues *conflicts)
     }
     for (size_t i = 0; total > 1 && i < conflicts->count; i++) {
         if (i == 0 || !tt_str_eq(items[i].message, items[i - 1].message)) {
-            struct tt_str who = tt_str_skip(items[i].message, sizeof "conflict" - 1);
-            tt_buf_printf(&buf, "%sconflicts%.*s:", i > 0 ? "\n" : "", TT_STR_ARG(who));
+            struct tt_str owner = tt_str_skip(items[i].message, sizeof "conflict" - 1);
+            tt_buf_printf(&buf, "%sconflicts%.*s:", i > 0 ? "\n" : "", TT_STR_ARG(owner));
         }
         tt_buf_printf(&buf, "\n- %.*s", TT_STR_ARG(items[i].field));
     }
@@ -283,7 +283,7 @@ static struct tt_str conflict_message(const struct tt_issues *conflicts)
     return copy != NULL ? tt_str(copy, buf.len) : TT_STR("Apply failed with conflicts");
 }
 
-static int settle_conflicts(struct owners *o, const yyjson_mut_val *own, yyjson_mut_val *changed,
+static int resolve_conflicts(struct owners *o, const yyjson_mut_val *own, yyjson_mut_val *changed,
                             struct tt_issues *ret_conflicts, struct tt_err *err)
 {
     size_t i, n;
@@ -292,21 +292,21 @@ static int settle_conflicts(struct owners *o, const yyjson_mut_val *own, yyjson_
         return TT_OK;
     }
     if (o->manager->force) {
-        lose(o, changed, own);
+        release(o, changed, own);
         return TT_OK;
     }
     yyjson_mut_arr_foreach(o->managed, i, n, entry)
     {
         yyjson_mut_val *const both[2] = {changed, fields_in(entry)};
         if (entry != own) {
-            compare(ret_conflicts, entry, both, TT_STR(""));
+            add_conflicts(ret_conflicts, entry, both, TT_STR(""));
         }
     }
     if (tt_issues_total(ret_conflicts) == 0) {
         return TT_OK;
     }
-    ret_conflicts->refusal = conflict_message(ret_conflicts);
-    return TT_FAIL(err, TT_ECONFLICT, "%.*s", TT_STR_ARG(ret_conflicts->refusal));
+    ret_conflicts->rejection = conflict_message(ret_conflicts);
+    return TT_FAIL(err, TT_ECONFLICT, "%.*s", TT_STR_ARG(ret_conflicts->rejection));
 }
 
 /* ---- applying ---- */
@@ -322,9 +322,9 @@ static int read_config(struct owners *o, struct tt_object *config, yyjson_mut_va
         (void)tt_json_remove(config->root, TT_STR("status")); /* may be absent */
     }
     *ret_fields = ownable(o->kind, kinds_fields_of(&o->ctx, root_of(o), config->root));
-    if (o->ctx.fault != NULL) {
+    if (o->ctx.error != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "failed to create typed patch object: %s",
-                       o->ctx.fault);
+                       o->ctx.error);
     }
     return o->ctx.is_full ? too_large(err) : TT_OK;
 }
@@ -351,7 +351,7 @@ static void prune(struct owners *o, yyjson_mut_val *root, const yyjson_mut_val *
         if (entry == own) {
             last = fields_in(entry);
         } else {
-            kinds_fields_unite(&o->ctx, kept, fields_in(entry));
+            kinds_fields_union(&o->ctx, kept, fields_in(entry));
         }
     }
     yyjson_mut_val *const dropped_kept[2] = {last, kept};
@@ -380,14 +380,14 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
         return too_large(err);
     }
     kinds_fields_merge(&o.ctx, root_of(&o), object->root, config->root);
-    r = settle_conflicts(&o, own, differences(&o, old, object->root, KINDS_CHANGED), ret_conflicts,
+    r = resolve_conflicts(&o, own, differences(&o, old, object->root, KINDS_CHANGED), ret_conflicts,
                          err);
     if (r < 0) {
         return r;
     }
     prune(&o, object->root, own, fields);
-    yyjson_mut_val *gone = differences(&o, object->root, old, KINDS_ADDED);
-    lose(&o, gone, own);
+    yyjson_mut_val *removed = differences(&o, object->root, old, KINDS_ADDED);
+    release(&o, removed, own);
     record(&o, manager->name, "Apply", fields != NULL ? fields : yyjson_mut_obj(object->doc));
     return finish(&o, object, err);
 }
@@ -458,10 +458,10 @@ static void record_update(struct owners *o, yyjson_mut_val *written)
         name = TT_STR(OTHER_MANAGERS);
         own = find_entry(o, name, "Update");
     }
-    lose(o, written, own);
+    release(o, written, own);
     yyjson_mut_val *all = own != NULL ? tt_json_copy(o->ctx.doc, fields_in(own)) : written;
     if (all != NULL && all != written) {
-        kinds_fields_unite(&o->ctx, all, written);
+        kinds_fields_union(&o->ctx, all, written);
     }
     record(o, name, "Update", all);
 }
@@ -488,7 +488,7 @@ int tt_managed_update(struct tt_object *object, const struct tt_object *old,
         return too_large(err);
     }
     yyjson_mut_val *written = differences(&o, old->root, object->root, KINDS_CHANGED | KINDS_ADDED);
-    lose(&o, differences(&o, object->root, old->root, KINDS_ADDED), NULL);
+    release(&o, differences(&o, object->root, old->root, KINDS_ADDED), NULL);
     if (written != NULL) {
         record_update(&o, written);
     }

@@ -49,12 +49,12 @@ static struct tt_str directive(yyjson_mut_val *val)
  * empty. */
 static yyjson_mut_val *find_element(yyjson_mut_val *list, struct tt_str key, yyjson_mut_val *like)
 {
-    yyjson_mut_val *wanted = key.len > 0 ? tt_json_member(like, key) : like, *item;
+    yyjson_mut_val *expected = key.len > 0 ? tt_json_member(like, key) : like, *item;
     size_t i, n;
     yyjson_mut_arr_foreach(list, i, n, item)
     {
-        yyjson_mut_val *has = key.len > 0 ? tt_json_member(item, key) : item;
-        if (has != NULL && tt_json_equal(has, wanted)) {
+        yyjson_mut_val *actual = key.len > 0 ? tt_json_member(item, key) : item;
+        if (actual != NULL && tt_json_equal(actual, expected)) {
             return item;
         }
     }
@@ -167,13 +167,13 @@ static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_
 /* Returns the index of an element, matched by merge key or value, or -1. */
 static ptrdiff_t position(yyjson_mut_val *list, struct tt_str key, yyjson_mut_val *like)
 {
-    yyjson_mut_val *wanted = key.len > 0 ? tt_json_member(like, key) : like, *item;
+    yyjson_mut_val *expected = key.len > 0 ? tt_json_member(like, key) : like, *item;
     size_t i, n;
     yyjson_mut_arr_foreach(list, i, n, item)
     {
-        yyjson_mut_val *has =
+        yyjson_mut_val *actual =
             key.len > 0 && yyjson_mut_is_obj(item) ? tt_json_member(item, key) : item;
-        if (has != NULL && wanted != NULL && tt_json_equal(has, wanted)) {
+        if (actual != NULL && expected != NULL && tt_json_equal(actual, expected)) {
             return (ptrdiff_t)i;
         }
     }
@@ -183,7 +183,7 @@ static ptrdiff_t position(yyjson_mut_val *list, struct tt_str key, yyjson_mut_va
 /* A list element during reordering. */
 struct placed {
     yyjson_mut_val *val; /* borrowed from the list */
-    ptrdiff_t wanted;    /* index in $setElementOrder; -1: not listed */
+    ptrdiff_t order_index;    /* index in $setElementOrder; -1: not listed */
     ptrdiff_t was;       /* index among the old elements; -1: new */
 };
 
@@ -194,7 +194,7 @@ static void append_others(yyjson_mut_val *list, struct placed *items, size_t cou
 {
     for (; *next < count; (*next)++) {
         struct placed *at = &items[*next];
-        if (at->wanted >= 0) {
+        if (at->order_index >= 0) {
             continue;
         }
         if (was != PTRDIFF_MAX && (at->was < 0 || was < 0 || at->was > was)) {
@@ -212,7 +212,7 @@ static void interleave(yyjson_mut_val *list, struct placed *items, size_t count,
     (void)yyjson_mut_arr_clear(list); /* cannot fail on an array */
     for (size_t w = 0; w < order_size; w++) {
         for (size_t i = 0; i < count; i++) {
-            if (items[i].wanted == (ptrdiff_t)w) {
+            if (items[i].order_index == (ptrdiff_t)w) {
                 append_others(list, items, count, &next, items[i].was);
                 (void)yyjson_mut_arr_append(list, items[i].val); /* cannot fail */
             }
@@ -238,22 +238,22 @@ static int set_order(struct merge *m, struct tt_str key, yyjson_mut_val *list, s
     yyjson_mut_arr_foreach(list, i, n, item)
     {
         items[i] = (struct placed){.val = item,
-                                   .wanted = position(order, key, item),
+                                   .order_index = position(order, key, item),
                                    .was = i < old_count ? (ptrdiff_t)i : -1};
     }
     interleave(list, items, count, size);
     return TT_OK;
 }
 
-static int delete_scalars(struct merge *m, yyjson_mut_val *list, yyjson_mut_val *gone)
+static int delete_scalars(struct merge *m, yyjson_mut_val *list, yyjson_mut_val *removed)
 {
-    int r = spend(m, yyjson_mut_arr_size(list), yyjson_mut_arr_size(gone));
+    int r = spend(m, yyjson_mut_arr_size(list), yyjson_mut_arr_size(removed));
     if (r < 0) {
         return r;
     }
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(list);
     for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&it)) != NULL;) {
-        if (find_element(gone, TT_STR(""), item) != NULL) {
+        if (find_element(removed, TT_STR(""), item) != NULL) {
             tt_json_remove_item(&it);
         }
     }
@@ -350,11 +350,11 @@ static int merge_directive(struct merge *m, const struct tt_type *type, yyjson_m
         return yyjson_mut_is_arr(list) ? delete_scalars(m, list, val) : TT_OK;
     }
     if (tt_str_starts(name, ORDER_PREFIX)) {
-        struct tt_str of = member_name(name, ORDER_PREFIX);
-        const struct tt_field *field = field_of(type, of);
+        struct tt_str list_name = member_name(name, ORDER_PREFIX);
+        const struct tt_field *field = field_of(type, list_name);
         /* If the patch also has a list of that name, the order is applied when that list is
          * merged. */
-        return merges_list(field) && tt_json_member(patch, of) == NULL
+        return merges_list(field) && tt_json_member(patch, list_name) == NULL
                    ? merge_list_member(m, field, target, NULL, val)
                    : TT_OK;
     }

@@ -60,12 +60,12 @@ static bool contains(yyjson_mut_val *arr, yyjson_mut_val *val)
 /* Returns the list item that has the same value for key as like, or NULL. */
 static yyjson_mut_val *same_item(yyjson_mut_val *arr, yyjson_mut_val *like, struct tt_str key)
 {
-    yyjson_mut_val *wanted = tt_json_member(like, key);
+    yyjson_mut_val *expected = tt_json_member(like, key);
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
     yyjson_mut_val *item;
-    while (wanted != NULL && (item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        yyjson_mut_val *has = tt_json_member(item, key);
-        if (has != NULL && tt_json_equal(has, wanted)) {
+    while (expected != NULL && (item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
+        yyjson_mut_val *actual = tt_json_member(item, key);
+        if (actual != NULL && tt_json_equal(actual, expected)) {
             return item;
         }
     }
@@ -131,9 +131,9 @@ static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(next);
     yyjson_mut_val *item;
     while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        yyjson_mut_val *is = same_item(live, item, key);
-        yyjson_mut_val *merged = copy(m, is != NULL ? is : item);
-        if (is != NULL && merged != NULL) {
+        yyjson_mut_val *current = same_item(live, item, key);
+        yyjson_mut_val *merged = copy(m, current != NULL ? current : item);
+        if (current != NULL && merged != NULL) {
             yyjson_mut_val *const both[2] = {same_item(last, item, key), item};
             merge_member(m, field, type, merged, both);
         }
@@ -209,16 +209,16 @@ static void merge_field(struct merge *m, const struct tt_type *type, yyjson_mut_
         below = type->item;
     }
     yyjson_mut_val *next = yyjson_mut_obj_iter_get_val(named);
-    yyjson_mut_val *is = tt_json_member(live, name);
+    yyjson_mut_val *current = tt_json_member(live, name);
     yyjson_mut_val *was = tt_json_member(last, name);
     if (yyjson_mut_is_null(next)) {
         (void)tt_json_remove(live, name); /* may be absent */
-    } else if (yyjson_mut_is_obj(is) && yyjson_mut_is_obj(next)) {
+    } else if (yyjson_mut_is_obj(current) && yyjson_mut_is_obj(next)) {
         yyjson_mut_val *const both[2] = {was, next};
-        merge_member(m, field, below, is, both);
-    } else if (yyjson_mut_is_arr(is) && yyjson_mut_is_arr(next)) {
-        put(m, live, name, merge_lists(m, field, is, was, next));
-    } else if (is == NULL || !tt_json_equal(is, next)) {
+        merge_member(m, field, below, current, both);
+    } else if (yyjson_mut_is_arr(current) && yyjson_mut_is_arr(next)) {
+        put(m, live, name, merge_lists(m, field, current, was, next));
+    } else if (current == NULL || !tt_json_equal(current, next)) {
         put(m, live, name, copy(m, next));
     }
 }
@@ -374,7 +374,7 @@ static void write_sorted(struct tt_buf *buf, yyjson_mut_val *val)
 
 /* Replaces a manifest with its hash. An object cannot hold a large manifest twice, and the hash
  * still detects changes. */
-static bool shorten(struct tt_buf *text)
+static bool replace_with_hash(struct tt_buf *text)
 {
     uint8_t hash[HASH_SIZE];
     char hex[2 * HASH_SIZE + 1];
@@ -405,7 +405,7 @@ int tt_applied_set(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *e
     write_sorted(&text, object);
     tt_renames_convert(object, TT_SPELLING_CURRENT);
     tt_buf_char(&text, '\n');
-    if (!tt_buf_ok(&text) || (text.len > CONFIG_KEPT_MAX && !shorten(&text)) ||
+    if (!tt_buf_ok(&text) || (text.len > CONFIG_KEPT_MAX && !replace_with_hash(&text)) ||
         !tt_json_put_str(doc, annotations, TT_STR(TT_LAST_APPLIED), tt_buf_view(&text))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     }
@@ -414,7 +414,7 @@ int tt_applied_set(yyjson_mut_doc *doc, yyjson_mut_val *object, struct tt_err *e
 
 /* Returns the assumed content of a manifest that was stored as a hash: the live object without
  * metadata and status. */
-static yyjson_mut_val *all_of(struct tt_arena *arena, yyjson_mut_val *live)
+static yyjson_mut_val *assumed_manifest(struct tt_arena *arena, yyjson_mut_val *live)
 {
     yyjson_mut_doc *doc = tt_json_new(arena);
     yyjson_mut_val *all = doc != NULL ? tt_json_copy_values(doc, live) : NULL;
@@ -430,11 +430,11 @@ void tt_applied_get(struct tt_arena *arena, yyjson_mut_val *live, yyjson_mut_val
     yyjson_mut_doc *doc = NULL;
     *ret = NULL;
     if (text.len > 0 &&
-        tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) == TT_OK) {
+        tt_json_parse(arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) == TT_OK) {
         yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
         tt_renames_convert(root, TT_SPELLING_CURRENT);
         bool is_hash =
             yyjson_mut_obj_size(root) == 1 && yyjson_mut_obj_get(root, HASH_NAME) != NULL;
-        *ret = is_hash ? all_of(arena, live) : root;
+        *ret = is_hash ? assumed_manifest(arena, live) : root;
     }
 }

@@ -17,7 +17,7 @@
 
 #define TT_LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 /* Annotation that names the Stack that manages the object, as <namespace>/<name>. */
-#define TT_STACK_MARK "infra.tutti.dev/stack"
+#define TT_STACK_ANNOTATION "infra.tutti.dev/stack"
 
 /* Merges next into live, a value of doc. The result borrows strings from next, which must live as
  * long as doc. last may be NULL. type is NULL for a kind without a built-in schema, whose lists are

@@ -67,13 +67,13 @@ static void aggregated_resource(struct tt_json_writer *w, const struct tt_kind *
 
 /* Reports whether the kind at index starts a new group or, if versions is set, a new group
  * version. */
-static bool starts(const struct tt_kinds *kinds, size_t index, bool versions)
+static bool starts_section(const struct tt_kinds *kinds, size_t index, bool versions)
 {
     if (index == 0) {
         return true;
     }
-    const struct tt_kind *is = tt_kinds_at(kinds, index), *was = tt_kinds_at(kinds, index - 1);
-    return !tt_str_eq(is->group, was->group) || (versions && !tt_str_eq(is->version, was->version));
+    const struct tt_kind *current = tt_kinds_at(kinds, index), *previous = tt_kinds_at(kinds, index - 1);
+    return !tt_str_eq(current->group, previous->group) || (versions && !tt_str_eq(current->version, previous->version));
 }
 
 /* Closes the open version, and also its group if group_too is set. */
@@ -124,8 +124,8 @@ void tt_discovery_aggregated(struct tt_buf *buf, const struct tt_kinds *kinds, b
         if ((kind->group.len == 0) != core) {
             continue;
         }
-        if (starts(kinds, i, true)) {
-            bool new_group = starts(kinds, i, false);
+        if (starts_section(kinds, i, true)) {
+            bool new_group = starts_section(kinds, i, false);
             if (open) {
                 close_version(&w, new_group);
             }
@@ -181,7 +181,7 @@ static void group(struct tt_json_writer *w, const struct tt_kinds *kinds, struct
     tt_json_array(w, "versions");
     for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
         const struct tt_kind *kind = tt_kinds_at(kinds, i);
-        if (tt_str_eq(kind->group, name) && starts(kinds, i, true)) {
+        if (tt_str_eq(kind->group, name) && starts_section(kinds, i, true)) {
             group_version(w, NULL, kind);
             preferred = preferred != NULL ? preferred : kind;
         }
@@ -203,7 +203,7 @@ void tt_discovery_group_list(struct tt_buf *buf, const struct tt_kinds *kinds)
     tt_json_array(&w, "groups");
     for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
         const struct tt_kind *kind = tt_kinds_at(kinds, i);
-        if (kind->group.len > 0 && starts(kinds, i, false)) {
+        if (kind->group.len > 0 && starts_section(kinds, i, false)) {
             group(&w, kinds, kind->group, false);
         }
     }

@@ -16,7 +16,7 @@ enum {
 };
 
 /* Types found so far, in order of discovery. */
-struct reached {
+struct type_set {
     const struct tt_type **types; /* owned array of distinct, borrowed named types */
     size_t count;                 /* <= TYPES_MAX */
     size_t capacity;
@@ -24,14 +24,14 @@ struct reached {
 
 static const char ref_prefix[] = "#/components/schemas/";
 
-static void reach(struct reached *set, const struct tt_type *type)
+static void collect_type(struct type_set *set, const struct tt_type *type)
 {
     while (type->item != NULL) {
         type = type->item;
     }
     if (type->kind != TT_TYPE_OBJECT || type->name.len == 0) {
         for (uint32_t i = 0; i < type->field_count; i++) {
-            reach(set, type->fields[i].type);
+            collect_type(set, type->fields[i].type);
         }
         return;
     }
@@ -50,12 +50,12 @@ static void reach(struct reached *set, const struct tt_type *type)
     set->types[set->count++] = type;
 }
 
-static void reach_all(struct reached *set)
+static void collect_reachable(struct type_set *set)
 {
     for (size_t i = 0; i < set->count; i++) {
         const struct tt_type *type = set->types[i];
         for (uint32_t k = 0; k < type->field_count; k++) {
-            reach(set, type->fields[k].type);
+            collect_type(set, type->fields[k].type);
         }
     }
 }
@@ -139,7 +139,7 @@ static void write_type(struct tt_json_writer *w, const struct tt_type *type, uns
     }
 }
 
-static void write_merge_facts(struct tt_json_writer *w, const struct tt_field *field)
+static void write_merge_extensions(struct tt_json_writer *w, const struct tt_field *field)
 {
     static const char *const list_types[] = {"atomic", "set", "map"};
     static const char *const strategies[] = {"", "merge", "retainKeys", "merge,retainKeys"};
@@ -170,7 +170,7 @@ static void write_field(struct tt_json_writer *w, const struct tt_field *field, 
     if (field->enum_count > 0 && field->type->kind == TT_TYPE_STRING) {
         tt_json_strs(w, "enum", field->enums, field->enum_count);
     }
-    write_merge_facts(w, field);
+    write_merge_extensions(w, field);
     tt_json_object_end(w);
 }
 
@@ -232,14 +232,14 @@ static void write_raw(struct tt_json_writer *w, struct tt_str name, yyjson_mut_v
     }
 }
 
-static bool is_own(const struct tt_type *type, struct tt_str name)
+static bool is_implicit_field(const struct tt_type *type, struct tt_str name)
 {
     const struct tt_field *field = tt_type_field(type, name);
     return field != NULL && field < type->fields + 3; /* apiVersion, kind, metadata */
 }
 
 /* Writes a CRD's schema, plus the fields that every object has. */
-static void write_defined(struct tt_json_writer *w, const struct tt_kind *kind)
+static void write_crd_schema(struct tt_json_writer *w, const struct tt_kind *kind)
 {
     yyjson_mut_val *properties = yyjson_mut_obj_get(kind->schema, "properties"), *key, *item;
     size_t i, n;
@@ -249,7 +249,7 @@ static void write_defined(struct tt_json_writer *w, const struct tt_kind *kind)
     }
     yyjson_mut_obj_foreach(properties, i, n, key, item)
     {
-        if (!is_own(kind->type, tt_json_mut_str_of(key))) {
+        if (!is_implicit_field(kind->type, tt_json_mut_str_of(key))) {
             write_raw(w, tt_json_mut_str_of(key), item);
         }
     }
@@ -278,7 +278,7 @@ static void write_schema(struct tt_json_writer *w, const struct tt_kinds *kinds,
         tt_json_c(w, "x-kubernetes-map-type", "atomic");
     }
     if (kind != NULL && kind->schema != NULL) {
-        write_defined(w, kind);
+        write_crd_schema(w, kind);
     } else {
         write_properties(w, type, 0);
     }
@@ -448,7 +448,7 @@ static bool parse_path(struct tt_str path, struct tt_str *ret_group, struct tt_s
 static void write_document(struct tt_json_writer *w, const struct tt_kinds *kinds,
                            struct tt_str path, struct tt_str group, struct tt_str version)
 {
-    struct reached set = {0};
+    struct type_set set = {0};
     tt_json_object(w, NULL);
     tt_json_c(w, "openapi", "3.0.0");
     tt_json_object(w, "info");
@@ -459,7 +459,7 @@ static void write_document(struct tt_json_writer *w, const struct tt_kinds *kind
     for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
         const struct tt_kind *kind = tt_kinds_at(kinds, i);
         if (tt_str_eq(kind->group, group) && tt_str_eq(kind->version, version)) {
-            reach(&set, kind->type);
+            collect_type(&set, kind->type);
             write_path(w, kind, path, false);
             write_path(w, kind, path, true);
         }
@@ -470,9 +470,9 @@ static void write_document(struct tt_json_writer *w, const struct tt_kinds *kind
     const struct tt_type *list_meta =
         tt_kinds_type(kinds, TT_STR("io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta"));
     if (list_meta != NULL) {
-        reach(&set, list_meta);
+        collect_type(&set, list_meta);
     }
-    reach_all(&set);
+    collect_reachable(&set);
     for (size_t i = 0; i < set.count; i++) {
         write_schema(w, kinds, set.types[i]);
         const struct tt_kind *kind = kind_of_type(kinds, set.types[i]);
@@ -500,7 +500,7 @@ bool tt_openapi_document(struct tt_buf *buf, const struct tt_kinds *kinds, struc
 
 /* Reports whether a kind preserves unknown fields. Its v2 definition omits the properties, because
  * v2 clients would reject any other field. */
-static bool takes_anything(const struct tt_kind *kind)
+static bool preserves_unknown(const struct tt_kind *kind)
 {
     return kind != NULL && kind->schema != NULL &&
            yyjson_mut_is_true(
@@ -511,7 +511,7 @@ static void write_definition(struct tt_json_writer *w, const struct tt_kinds *ki
                              const struct tt_type *type)
 {
     const struct tt_kind *kind = kind_of_type(kinds, type);
-    if (!takes_anything(kind)) {
+    if (!preserves_unknown(kind)) {
         write_schema(w, kinds, type);
         return;
     }
@@ -539,7 +539,7 @@ static void put_with_v2_refs(struct tt_buf *buf, struct tt_str text)
 
 void tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds)
 {
-    struct reached set = {0};
+    struct type_set set = {0};
     struct tt_json_writer w;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OPENAPI_SIZE_MAX);
@@ -554,9 +554,9 @@ void tt_openapi_definitions(struct tt_buf *buf, const struct tt_kinds *kinds)
     tt_json_object_end(&w);
     tt_json_object(&w, "definitions");
     for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
-        reach(&set, tt_kinds_at(kinds, i)->type);
+        collect_type(&set, tt_kinds_at(kinds, i)->type);
     }
-    reach_all(&set);
+    collect_reachable(&set);
     for (size_t i = 0; i < set.count; i++) {
         write_definition(&w, kinds, set.types[i]);
     }
@@ -596,11 +596,11 @@ bool tt_openapi_hash(const struct tt_kinds *kinds, struct tt_str path,
 void tt_openapi_index(struct tt_buf *buf, const struct tt_kinds *kinds)
 {
     tt_buf_c(buf, "{\"paths\":{");
-    const struct tt_kind *was = NULL;
+    const struct tt_kind *previous = NULL;
     for (size_t i = 0; i < tt_kinds_count(kinds); i++) {
         const struct tt_kind *kind = tt_kinds_at(kinds, i);
         char hash[TT_OPENAPI_HASH_SIZE];
-        if (was != NULL && tt_str_eq(was->api_version, kind->api_version)) {
+        if (previous != NULL && tt_str_eq(previous->api_version, kind->api_version)) {
             continue;
         }
         TT_AUTO_BUF struct tt_buf path;
@@ -609,10 +609,10 @@ void tt_openapi_index(struct tt_buf *buf, const struct tt_kinds *kinds)
                       TT_STR_ARG(kind->api_version));
         if (tt_openapi_hash(kinds, tt_buf_view(&path), hash)) {
             tt_buf_printf(buf, "%s\"%.*s\":{\"serverRelativeURL\":\"/openapi/v3/%.*s?hash=%s\"}",
-                          was != NULL ? "," : "", TT_STR_ARG(tt_buf_view(&path)),
+                          previous != NULL ? "," : "", TT_STR_ARG(tt_buf_view(&path)),
                           TT_STR_ARG(tt_buf_view(&path)), hash);
         }
-        was = kind;
+        previous = kind;
     }
     tt_buf_c(buf, "}}");
 }

@@ -16,7 +16,7 @@ enum {
     PATH_MEMORY_MAX = 64 << 20, /* for the JSONPaths of one row, including the copy of the object */
 };
 
-static const struct tt_column plain_columns[] = {
+static const struct tt_column default_columns[] = {
     {.name = {"Name", 4},
      .type = {"string", 6},
      .format = {"name", 4},
@@ -44,9 +44,9 @@ bool tt_table_include_parse(struct tt_str text, enum tt_table_include *ret)
 
 size_t tt_table_columns(const struct tt_kind *kind, const struct tt_column **ret_columns)
 {
-    *ret_columns = kind->column_count > 0 ? kind->columns : plain_columns;
+    *ret_columns = kind->column_count > 0 ? kind->columns : default_columns;
     return kind->column_count > 0 ? kind->column_count
-                                  : sizeof plain_columns / sizeof plain_columns[0];
+                                  : sizeof default_columns / sizeof default_columns[0];
 }
 
 static void write_columns(struct tt_json_writer *w, const struct tt_kind *kind)

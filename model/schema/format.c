@@ -245,15 +245,15 @@ static const char *format_ip(struct tt_str text)
 /* Accepts segments of letters, digits, '-' and '_', separated by '.' or '/'. */
 static const char *format_sysctl(struct tt_str text)
 {
-    bool fits = text.len <= SUBDOMAIN_MAX && text.len > 0;
+    bool is_valid = text.len <= SUBDOMAIN_MAX && text.len > 0;
     char before = '.';
-    for (size_t i = 0; fits && i < text.len; i++) {
+    for (size_t i = 0; is_valid && i < text.len; i++) {
         char c = text.ptr[i];
         bool is_end = before == '.' || before == '/';
-        fits = is_lower_alnum(c) || (!is_end && (c == '-' || c == '_' || c == '.' || c == '/'));
+        is_valid = is_lower_alnum(c) || (!is_end && (c == '-' || c == '_' || c == '.' || c == '/'));
         before = c;
     }
-    return fits && is_lower_alnum(before)
+    return is_valid && is_lower_alnum(before)
                ? NULL
                : "must have at most 253 characters and match regex "
                  "^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*([a-z0-9][-_a-z0-9]*)?[a-z0-9]$";
@@ -280,7 +280,7 @@ static bool is_ipv6_network(struct tt_str text)
 {
     enum { ADDRESS_SIZE = 16 };
     uint8_t address[ADDRESS_SIZE];
-    char copy[INET6_ADDRSTRLEN], again[INET6_ADDRSTRLEN + sizeof "/128"];
+    char copy[INET6_ADDRSTRLEN], canonical[INET6_ADDRSTRLEN + sizeof "/128"];
     uint64_t bits = 8 * ADDRESS_SIZE;
     struct tt_str first, rest = text;
     bool has_bits = tt_str_find(text, '/') >= 0;
@@ -298,9 +298,9 @@ static bool is_ipv6_network(struct tt_str text)
     for (size_t i = bits; i < 8 * ADDRESS_SIZE; i++) {
         is_network &= (address[i / 8] & (0x80u >> i % 8)) == 0;
     }
-    int size = has_bits ? snprintf(again, sizeof again, "%s/%u", copy, (unsigned)bits)
-                        : snprintf(again, sizeof again, "%s", copy);
-    return is_network && tt_str_eq(text, tt_str(again, (size_t)size));
+    int size = has_bits ? snprintf(canonical, sizeof canonical, "%s/%u", copy, (unsigned)bits)
+                        : snprintf(canonical, sizeof canonical, "%s", copy);
+    return is_network && tt_str_eq(text, tt_str(canonical, (size_t)size));
 }
 
 static const char *format_network(struct tt_str text)
@@ -322,13 +322,13 @@ static const char *format_host_port(struct tt_str text)
     }
     struct tt_str host = tt_str_head(text, colon > 0 ? colon - 1 : 0);
     bool is_v6 = tt_str_starts(host, TT_STR("[")) && tt_str_ends(host, TT_STR("]"));
-    bool fits = is_v6 ? format_ip(tt_str(host.ptr + 1, host.len - 2)) == NULL
+    bool is_valid = is_v6 ? format_ip(tt_str(host.ptr + 1, host.len - 2)) == NULL
                       : host.len > 0 && host.len <= SUBDOMAIN_MAX;
-    for (size_t i = 0; fits && !is_v6 && i < host.len; i++) {
-        fits = is_name_char(host.ptr[i]);
+    for (size_t i = 0; is_valid && !is_v6 && i < host.len; i++) {
+        is_valid = is_name_char(host.ptr[i]);
     }
-    fits = fits && tt_str_to_u64(tt_str_skip(text, colon), &port) && port > 0 && port <= UINT16_MAX;
-    return fits ? NULL : "must be HOST:PORT (e.g. 10.9.8.7:9999 or lb.example.com:9999)";
+    is_valid = is_valid && tt_str_to_u64(tt_str_skip(text, colon), &port) && port > 0 && port <= UINT16_MAX;
+    return is_valid ? NULL : "must be HOST:PORT (e.g. 10.9.8.7:9999 or lb.example.com:9999)";
 }
 
 static const char *format_sha256(struct tt_str text)
@@ -347,11 +347,11 @@ static const char *format_http_endpoint(struct tt_str text)
                     : tt_str_starts(text, TT_STR("http://")) ? sizeof "http://" - 1
                                                              : text.len;
     struct tt_str rest = tt_str_skip(text, scheme);
-    bool fits = rest.len > 0 && is_alnum(rest.ptr[0]);
-    for (size_t i = 0; fits && i < rest.len; i++) {
-        fits = is_name_char(rest.ptr[i]) || (rest.ptr[i] != '\0' && strchr(":/%$~", rest.ptr[i]));
+    bool is_valid = rest.len > 0 && is_alnum(rest.ptr[0]);
+    for (size_t i = 0; is_valid && i < rest.len; i++) {
+        is_valid = is_name_char(rest.ptr[i]) || (rest.ptr[i] != '\0' && strchr(":/%$~", rest.ptr[i]));
     }
-    return fits ? NULL
+    return is_valid ? NULL
                 : "must be an http or https URL without credentials, query or fragment (e.g. https://functions.example.com:3001)";
 }
 

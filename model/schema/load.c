@@ -47,7 +47,7 @@ static const struct {
     {"any", {.kind = TT_TYPE_ANY}},
 };
 static const struct {
-    struct tt_str prefix, full; /* abbreviation and full package name */
+    struct tt_str prefix, fail_too_large; /* abbreviation and full package name */
 } packages[] = {
     {{"core.", 5}, {"io.k8s.api.core.v1.", 19}},
     {{"meta.", 5}, {"io.k8s.apimachinery.pkg.apis.meta.v1.", 37}},
@@ -55,15 +55,15 @@ static const struct {
 
 static int fill_type(struct loader *l, struct tt_type *type, yyjson_val *body);
 
-static int full(struct loader *l)
+static int fail_too_large(struct loader *l)
 {
     return TT_FAIL(l->err, TT_ETOOLARGE, "schema %s: exceeds the size limit of a unit", l->file);
 }
 
-static int bad(struct loader *l, struct tt_str what, const char *why)
+static int fail_invalid(struct loader *l, struct tt_str what, const char *why)
 {
     if (l->is_full) { /* a dropped string caused the error */
-        return full(l);
+        return fail_too_large(l);
     }
     return TT_FAIL(l->err, TT_EINVALID, "schema %s: %.*s: %.*s %s", l->file,
                    TT_STR_ARG(l->type_name), TT_STR_ARG(what), why);
@@ -71,7 +71,7 @@ static int bad(struct loader *l, struct tt_str what, const char *why)
 
 /* Interns a string in the unit. Returns "" if the unit is full, which load_all reports at the
  * end. */
-static struct tt_str keep(struct loader *l, struct tt_str s)
+static struct tt_str intern(struct loader *l, struct tt_str s)
 {
     char *copy = s.len > 0 ? tt_map_get(l->texts, s) : NULL;
     if (copy == NULL && s.len > 0) {
@@ -81,13 +81,13 @@ static struct tt_str keep(struct loader *l, struct tt_str s)
     return copy != NULL ? tt_str(copy, s.len) : TT_STR("");
 }
 
-static struct tt_str keep_member(struct loader *l, yyjson_val *obj, const char *name)
+static struct tt_str intern_member(struct loader *l, yyjson_val *obj, const char *name)
 {
-    return keep(l, tt_json_str_of(yyjson_obj_get(obj, name)));
+    return intern(l, tt_json_str_of(yyjson_obj_get(obj, name)));
 }
 
 /* Copies an array of strings into the unit. Leaves the outputs unchanged if it is absent. */
-static int keep_list(struct loader *l, yyjson_val *obj, const char *name,
+static int intern_list(struct loader *l, yyjson_val *obj, const char *name,
                      const struct tt_str **ret_list, uint16_t *ret_count)
 {
     yyjson_val *list = yyjson_obj_get(obj, name);
@@ -98,12 +98,12 @@ static int keep_list(struct loader *l, yyjson_val *obj, const char *name,
     struct tt_str *copy =
         count < UINT16_MAX ? tt_arena_alloc(l->unit->arena, count * sizeof *copy) : NULL;
     if (copy == NULL) {
-        return full(l);
+        return fail_too_large(l);
     }
     yyjson_val *item;
     yyjson_arr_foreach(list, i, n, item)
     {
-        copy[i] = keep(l, tt_json_str_of(item));
+        copy[i] = intern(l, tt_json_str_of(item));
     }
     *ret_list = copy;
     *ret_count = (uint16_t)count;
@@ -111,14 +111,14 @@ static int keep_list(struct loader *l, yyjson_val *obj, const char *name,
 }
 
 /* Copies a default value into its own document in the unit, because it outlives the parsed file. */
-static int keep_value(struct loader *l, yyjson_val *val, yyjson_val **ret)
+static int copy_value(struct loader *l, yyjson_val *val, yyjson_val **ret)
 {
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 64 << 10);
     tt_json_write(&buf, val);
     yyjson_doc *doc = NULL;
     if (!tt_buf_ok(&buf)) {
-        return full(l);
+        return fail_too_large(l);
     }
     int r = tt_json_read(l->unit->arena, tt_buf_view(&buf), &doc, l->err);
     if (r == TT_OK) {
@@ -167,7 +167,7 @@ static const struct tt_type *find_type(struct loader *l, struct tt_str name)
     struct tt_str head = TT_STR("");
     for (size_t i = 0; type == NULL && i < sizeof packages / sizeof packages[0]; i++) {
         if (tt_str_starts(name, packages[i].prefix)) {
-            head = packages[i].full;
+            head = packages[i].fail_too_large;
             name = tt_str_skip(name, packages[i].prefix.len);
         }
     }
@@ -204,7 +204,7 @@ static int parse_type(struct loader *l, struct tt_str text, yyjson_val *body,
         struct tt_str inner = is_list ? tt_str_skip(text, 2) : tt_str(text.ptr + 4, text.len - 5);
         struct tt_type *type = new_type(l, is_list ? TT_TYPE_LIST : TT_TYPE_MAP);
         *ret = type;
-        return type != NULL ? parse_type(l, inner, body, &type->item) : full(l);
+        return type != NULL ? parse_type(l, inner, body, &type->item) : fail_too_large(l);
     }
     for (size_t i = 0; i < sizeof scalars / sizeof scalars[0]; i++) {
         if (tt_str_eq_c(text, scalars[i].name)) {
@@ -215,7 +215,7 @@ static int parse_type(struct loader *l, struct tt_str text, yyjson_val *body,
     if (tt_str_eq(text, TT_STR("object"))) {
         struct tt_type *type = new_type(l, TT_TYPE_OBJECT);
         if (type == NULL || l->depth == INLINE_DEPTH_MAX) {
-            return full(l);
+            return fail_too_large(l);
         }
         type->has_defaults = true; /* propagate_defaults visits only named types */
         l->depth++;
@@ -225,7 +225,7 @@ static int parse_type(struct loader *l, struct tt_str text, yyjson_val *body,
         return r;
     }
     *ret = find_type(l, text);
-    return *ret != NULL ? TT_OK : bad(l, text, "is not a known type");
+    return *ret != NULL ? TT_OK : fail_invalid(l, text, "is not a known type");
 }
 
 static void fill_limits(struct tt_field *field, yyjson_val *body)
@@ -252,22 +252,22 @@ static void fill_limits(struct tt_field *field, yyjson_val *body)
 static int fill_field(struct loader *l, struct tt_field *field, struct tt_str name,
                       yyjson_val *body)
 {
-    *field = (struct tt_field){.name = keep(l, name)};
+    *field = (struct tt_field){.name = intern(l, name)};
     fill_limits(field, body);
-    field->doc = keep_member(l, body, "doc");
-    field->format = keep_member(l, body, "format");
-    field->merge_key = keep_member(l, body, "mergeKey");
-    int r = keep_list(l, body, "enum", &field->enums, &field->enum_count);
+    field->doc = intern_member(l, body, "doc");
+    field->format = intern_member(l, body, "format");
+    field->merge_key = intern_member(l, body, "mergeKey");
+    int r = intern_list(l, body, "enum", &field->enums, &field->enum_count);
     if (r == TT_OK) {
-        r = keep_list(l, body, "listKeys", &field->list_keys, &field->list_key_count);
+        r = intern_list(l, body, "listKeys", &field->list_keys, &field->list_key_count);
     }
     yyjson_val *fallback = yyjson_obj_get(body, "default");
     if (r == TT_OK && fallback != NULL) {
-        r = keep_value(l, fallback, &field->default_value);
+        r = copy_value(l, fallback, &field->default_value);
     }
     struct tt_str type = tt_json_str_of(yyjson_obj_get(body, "type"));
     if (r == TT_OK && type.len == 0) {
-        return bad(l, name, "has no type");
+        return fail_invalid(l, name, "has no type");
     }
     return r == TT_OK ? parse_type(l, type, body, &field->type) : r;
 }
@@ -296,7 +296,7 @@ bool kinds_type_index(struct tt_arena *arena, struct tt_type *type)
     return true;
 }
 
-static int fill_rules(struct loader *l, struct tt_type *type, yyjson_val *rules)
+static int fill_validators(struct loader *l, struct tt_type *type, yyjson_val *rules)
 {
     size_t count = yyjson_arr_size(rules), i, n;
     if (count == 0) {
@@ -304,14 +304,14 @@ static int fill_rules(struct loader *l, struct tt_type *type, yyjson_val *rules)
     }
     const struct tt_rule **copy = tt_arena_alloc(l->unit->arena, count * sizeof(struct tt_rule *));
     if (copy == NULL) {
-        return full(l);
+        return fail_too_large(l);
     }
     yyjson_val *item;
     yyjson_arr_foreach(rules, i, n, item)
     {
         copy[i] = kinds_rule(tt_json_str_of(item));
         if (copy[i] == NULL) {
-            return bad(l, tt_json_str_of(item), "is not a known rule");
+            return fail_invalid(l, tt_json_str_of(item), "is not a known rule");
         }
     }
     type->rules = copy;
@@ -323,14 +323,14 @@ static int fill_type(struct loader *l, struct tt_type *type, yyjson_val *body)
 {
     yyjson_val *fields = yyjson_obj_get(body, "fields"), *key, *item;
     size_t count = yyjson_obj_size(fields), i, n;
-    type->doc = keep_member(l, body, "doc");
+    type->doc = intern_member(l, body, "doc");
     type->keeps_unknown = yyjson_get_bool(yyjson_obj_get(body, "keepsUnknown"));
     type->is_atomic = yyjson_get_bool(yyjson_obj_get(body, "atomic"));
     struct tt_field *copy = count > 0 && count < UINT16_MAX / 2
                                 ? tt_arena_alloc(l->unit->arena, count * sizeof *copy)
                                 : NULL;
     if (copy == NULL && count > 0) {
-        return full(l);
+        return fail_too_large(l);
     }
     yyjson_obj_foreach(fields, i, n, key, item)
     {
@@ -341,8 +341,8 @@ static int fill_type(struct loader *l, struct tt_type *type, yyjson_val *body)
     }
     type->fields = copy;
     type->field_count = (uint32_t)count;
-    int r = kinds_type_index(l->unit->arena, type) ? TT_OK : full(l);
-    return r == TT_OK ? fill_rules(l, type, yyjson_obj_get(body, "rules")) : r;
+    int r = kinds_type_index(l->unit->arena, type) ? TT_OK : fail_too_large(l);
+    return r == TT_OK ? fill_validators(l, type, yyjson_obj_get(body, "rules")) : r;
 }
 
 static int fill_columns(struct loader *l, struct tt_kind *kind, yyjson_val *columns)
@@ -350,17 +350,17 @@ static int fill_columns(struct loader *l, struct tt_kind *kind, yyjson_val *colu
     size_t count = yyjson_arr_size(columns), i, n;
     struct tt_column *copy = tt_arena_alloc(l->unit->arena, (count + 1) * sizeof *copy);
     if (copy == NULL || count > UINT16_MAX) {
-        return full(l);
+        return fail_too_large(l);
     }
     yyjson_val *item;
     yyjson_arr_foreach(columns, i, n, item)
     {
         copy[i] = (struct tt_column){
-            .name = keep_member(l, item, "name"),
-            .type = keep_member(l, item, "type"),
-            .format = keep_member(l, item, "format"),
-            .doc = keep_member(l, item, "doc"),
-            .value = keep_member(l, item, "value"),
+            .name = intern_member(l, item, "name"),
+            .type = intern_member(l, item, "type"),
+            .format = intern_member(l, item, "format"),
+            .doc = intern_member(l, item, "doc"),
+            .value = intern_member(l, item, "value"),
             .priority = (int32_t)tt_json_get_i64(item, "priority", 0),
         };
     }
@@ -374,17 +374,17 @@ static int fill_subresources(struct loader *l, struct tt_kind *kind, yyjson_val 
     size_t count = yyjson_arr_size(list), i, n;
     struct tt_subresource *copy = tt_arena_alloc(l->unit->arena, (count + 1) * sizeof *copy);
     if (copy == NULL || count > UINT16_MAX) {
-        return full(l);
+        return fail_too_large(l);
     }
     yyjson_val *item;
     yyjson_arr_foreach(list, i, n, item)
     {
         copy[i] = (struct tt_subresource){
-            .name = keep_member(l, item, "name"),
-            .kind = keep_member(l, item, "kind"),
-            .group = keep_member(l, item, "group"),
-            .version = keep_member(l, item, "version"),
-            .verbs = keep_member(l, item, "verbs"),
+            .name = intern_member(l, item, "name"),
+            .kind = intern_member(l, item, "kind"),
+            .group = intern_member(l, item, "group"),
+            .version = intern_member(l, item, "version"),
+            .verbs = intern_member(l, item, "verbs"),
         };
         kind->has_status |= tt_str_eq(copy[i].name, TT_STR("status"));
     }
@@ -395,16 +395,16 @@ static int fill_subresources(struct loader *l, struct tt_kind *kind, yyjson_val 
 
 static int fill_kind_lists(struct loader *l, struct tt_kind *kind, yyjson_val *root)
 {
-    int r = keep_list(l, root, "shortNames", &kind->short_names, &kind->short_name_count);
+    int r = intern_list(l, root, "shortNames", &kind->short_names, &kind->short_name_count);
     if (r == TT_OK) {
-        r = keep_list(l, root, "categories", &kind->categories, &kind->category_count);
+        r = intern_list(l, root, "categories", &kind->categories, &kind->category_count);
     }
     if (r == TT_OK) {
-        r = keep_list(l, root, "fieldSelectors", &kind->field_selectors,
+        r = intern_list(l, root, "fieldSelectors", &kind->field_selectors,
                       &kind->field_selector_count);
     }
     if (r == TT_OK) {
-        r = keep_list(l, root, "immutable", &kind->immutable_paths, &kind->immutable_count);
+        r = intern_list(l, root, "immutable", &kind->immutable_paths, &kind->immutable_count);
     }
     if (r == TT_OK) {
         r = fill_columns(l, kind, yyjson_obj_get(root, "columns"));
@@ -424,16 +424,16 @@ static int load_kind(struct loader *l, yyjson_val *root, uint64_t fingerprint)
 {
     struct tt_kind *kind = tt_arena_alloc(l->unit->arena, sizeof *kind);
     if (kind == NULL || l->unit->kind_count == UNIT_KINDS_MAX) {
-        return full(l);
+        return fail_too_large(l);
     }
     *kind = (struct tt_kind){
-        .group = keep_member(l, root, "group"),
-        .version = keep_member(l, root, "version"),
-        .kind = keep_member(l, root, "kind"),
-        .plural = keep_member(l, root, "plural"),
-        .singular = keep_member(l, root, "singular"),
-        .doc = keep_member(l, root, "doc"),
-        .verbs = keep_member(l, root, "verbs"),
+        .group = intern_member(l, root, "group"),
+        .version = intern_member(l, root, "version"),
+        .kind = intern_member(l, root, "kind"),
+        .plural = intern_member(l, root, "plural"),
+        .singular = intern_member(l, root, "singular"),
+        .doc = intern_member(l, root, "doc"),
+        .verbs = intern_member(l, root, "verbs"),
         .namespaced = yyjson_get_bool(yyjson_obj_get(root, "namespaced")),
         .has_generation = yyjson_get_bool(yyjson_obj_get(root, "generation")),
         .has_strategic = !yyjson_get_bool(yyjson_obj_get(root, "custom")),
@@ -441,14 +441,14 @@ static int load_kind(struct loader *l, yyjson_val *root, uint64_t fingerprint)
         .name_rule = name_rule_of(tt_json_str_of(yyjson_obj_get(root, "nameRule"))),
     };
     if (kind->kind.len == 0 || kind->version.len == 0 || kind->plural.len == 0) {
-        return bad(l, kind->kind, "needs kind, version and plural");
+        return fail_invalid(l, kind->kind, "needs kind, version and plural");
     }
     const char *list_kind = tt_arena_printf(l->unit->arena, "%.*sList", TT_STR_ARG(kind->kind));
     const char *api_version =
         tt_arena_printf(l->unit->arena, "%.*s%s%.*s", TT_STR_ARG(kind->group),
                         kind->group.len > 0 ? "/" : "", TT_STR_ARG(kind->version));
     if (list_kind == NULL || api_version == NULL) {
-        return full(l);
+        return fail_too_large(l);
     }
     kind->hooks = tt_hooks_by_kind(kind->group, kind->kind);
     kind->list_kind = tt_str_c(list_kind);
@@ -458,7 +458,7 @@ static int load_kind(struct loader *l, yyjson_val *root, uint64_t fingerprint)
     yyjson_val *first = yyjson_obj_iter_next(&it);
     kind->type = first != NULL ? find_named(l, tt_json_str_of(first)) : NULL;
     if (kind->type == NULL) {
-        return bad(l, kind->kind, "has no type");
+        return fail_invalid(l, kind->kind, "has no type");
     }
     l->unit->kinds[l->unit->kind_count++] = kind;
     return fill_kind_lists(l, kind, root);
@@ -472,9 +472,9 @@ static int declare_types(struct loader *l, yyjson_val *root)
     {
         struct tt_type *type = new_type(l, TT_TYPE_OBJECT);
         if (type == NULL || l->unit->type_count == UNIT_TYPES_MAX) {
-            return full(l);
+            return fail_too_large(l);
         }
-        type->name = keep(l, tt_json_str_of(key));
+        type->name = intern(l, tt_json_str_of(key));
         l->unit->types[l->unit->type_count++] = type;
     }
     return TT_OK;
@@ -510,7 +510,7 @@ static bool type_has_defaults(const struct tt_type *type)
 
 /* Propagates has_defaults to enclosing types. Types may be recursive, so this iterates to a fixed
  * point. */
-static void spread_defaults(struct kinds_unit *unit)
+static void propagate_defaults(struct kinds_unit *unit)
 {
     for (bool changed = true; changed;) {
         changed = false;
@@ -530,7 +530,7 @@ static void spread_defaults(struct kinds_unit *unit)
 static int load_all(struct loader *l, const struct kinds_source *sources, size_t count)
 {
     yyjson_val **roots = tt_arena_alloc(l->scratch, count * sizeof(yyjson_val *));
-    int r = roots != NULL ? TT_OK : full(l);
+    int r = roots != NULL ? TT_OK : fail_too_large(l);
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         yyjson_doc *doc = NULL;
         l->file = sources[i].file;
@@ -544,7 +544,7 @@ static int load_all(struct loader *l, const struct kinds_source *sources, size_t
     kinds_unit_sort(l->unit);
     for (size_t i = 1; r == TT_OK && i < l->unit->type_count; i++) {
         if (cmp_type(&l->unit->types[i - 1], &l->unit->types[i]) == 0) {
-            r = bad(l, l->unit->types[i]->name, "is defined twice");
+            r = fail_invalid(l, l->unit->types[i]->name, "is defined twice");
         }
     }
     uint64_t fingerprint = 0;
@@ -558,7 +558,7 @@ static int load_all(struct loader *l, const struct kinds_source *sources, size_t
             r = load_kind(l, roots[i], fingerprint);
         }
     }
-    return r == TT_OK && l->is_full ? full(l) : r;
+    return r == TT_OK && l->is_full ? fail_too_large(l) : r;
 }
 
 struct kinds_unit *kinds_unit_new(size_t type_max, size_t kind_max)
@@ -576,19 +576,19 @@ void kinds_unit_sort(struct kinds_unit *unit)
     qsort(unit->types, unit->type_count, sizeof(struct tt_type *), cmp_type);
 }
 
-static void settle_homes(struct kinds_unit *unit)
+static void link_storage_aliases(struct kinds_unit *unit)
 {
     for (size_t i = 0; i < unit->kind_count; i++) {
         struct tt_kind *kind = unit->kinds[i];
-        const struct tt_home *home = kind->hooks->storage_alias;
-        if (home == NULL || !tt_str_eq(home->version, kind->version)) {
+        const struct tt_storage_alias *alias = kind->hooks->storage_alias;
+        if (alias == NULL || !tt_str_eq(alias->version, kind->version)) {
             continue;
         }
         for (size_t k = 0; k < unit->kind_count; k++) {
             const struct tt_kind *stored = unit->kinds[k];
-            if (tt_str_eq(stored->api_version, home->stored_version) &&
+            if (tt_str_eq(stored->api_version, alias->stored_version) &&
                 tt_str_eq(stored->kind, kind->kind)) {
-                kind->home = home;
+                kind->alias = alias;
                 kind->stored = stored;
                 kind->is_other_version = true;
             }
@@ -616,8 +616,8 @@ int kinds_unit_load(const struct kinds_source *sources, size_t count, const stru
     }
     unit->types = tt_xrealloc(unit->types, (unit->type_count + 1) * sizeof(struct tt_type *));
     unit->kinds = tt_xrealloc(unit->kinds, (unit->kind_count + 1) * sizeof(struct tt_kind *));
-    spread_defaults(unit);
-    settle_homes(unit);
+    propagate_defaults(unit);
+    link_storage_aliases(unit);
     *ret_unit = unit;
     return TT_OK;
 }

@@ -169,7 +169,7 @@ static void registry_destroy(struct tt_registry *registry)
 int tt_registry_new(struct tt_registry **ret_registry, struct tt_err *err)
 {
     int r = kinds_registry_of(kinds_builtin, kinds_builtin_count, ret_registry, err);
-    tt_large_give_back(); /* the parsed files are larger than the result */
+    tt_large_trim(); /* the parsed files are larger than the result */
     return r;
 }
 
@@ -248,7 +248,7 @@ static bool is_ambiguous(const struct tt_kind *a, const struct tt_kind *b)
 }
 
 /* Returns a kind of the same group with a conflicting name, or NULL. */
-static const struct tt_kind *find_rival(const struct tt_kinds *kinds, const struct tt_kind *kind)
+static const struct tt_kind *find_conflict(const struct tt_kinds *kinds, const struct tt_kind *kind)
 {
     for (size_t i = 0; i < kinds->count; i++) {
         const struct tt_kind *other = kinds->entries[i].kind;
@@ -274,12 +274,12 @@ static void define_one(struct tt_registry *registry, const struct tt_definition 
                        struct defined *defined)
 {
     struct tt_kinds *current = registry->current;
-    const struct defined *was = find_defined(current, definition->name);
+    const struct defined *previous = find_defined(current, definition->name);
     *defined =
         (struct defined){.name = tt_str_xdup(definition->name), .revision = definition->revision};
-    if (was != NULL && was->revision == definition->revision && was->unit != NULL) {
+    if (previous != NULL && previous->revision == definition->revision && previous->unit != NULL) {
         (void)pthread_mutex_lock(&registry->lock);
-        defined->unit = was->unit;
+        defined->unit = previous->unit;
         defined->unit->refs++;
         (void)pthread_mutex_unlock(&registry->lock);
         return;
@@ -297,14 +297,14 @@ static void define_one(struct tt_registry *registry, const struct tt_definition 
 static void accept(struct tt_kinds *next, struct defined *defined)
 {
     struct kinds_unit *unit = defined->unit;
-    const struct tt_kind *rival = NULL;
-    for (size_t i = 0; i < unit->kind_count && rival == NULL; i++) {
-        rival = find_rival(next, unit->kinds[i]);
+    const struct tt_kind *conflict = NULL;
+    for (size_t i = 0; i < unit->kind_count && conflict == NULL; i++) {
+        conflict = find_conflict(next, unit->kinds[i]);
     }
-    if (rival != NULL) {
+    if (conflict != NULL) {
         (void)snprintf(defined->problem, sizeof defined->problem,
-                       "one of its names is already in use by %.*s.%.*s", TT_STR_ARG(rival->plural),
-                       TT_STR_ARG(rival->group));
+                       "one of its names is already in use by %.*s.%.*s", TT_STR_ARG(conflict->plural),
+                       TT_STR_ARG(conflict->group));
         return;
     }
     for (size_t i = 0; i < unit->kind_count; i++) {
@@ -445,11 +445,11 @@ uint64_t tt_kinds_generation(const struct tt_kinds *kinds)
 const struct tt_kind *tt_kinds_resource(const struct tt_kinds *kinds, struct tt_str group,
                                         struct tt_str version, struct tt_str plural)
 {
-    const struct tt_kind wanted = {.group = group, .version = version, .plural = plural};
+    const struct tt_kind key = {.group = group, .version = version, .plural = plural};
     size_t low = 0, high = kinds->count;
     while (low < high) {
         size_t mid = low + (high - low) / 2;
-        int c = cmp_kind(kinds->entries[mid].kind, &wanted);
+        int c = cmp_kind(kinds->entries[mid].kind, &key);
         if (c == 0) {
             return kinds->entries[mid].kind;
         }

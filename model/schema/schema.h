@@ -136,14 +136,14 @@ struct tt_kind {
     const struct tt_kind_hooks *hooks;
     /* The storage alias, if the objects are stored as another kind (storage_alias.h); otherwise
      * NULL. */
-    const struct tt_home *home;
+    const struct tt_storage_alias *alias;
     const struct tt_kind *stored; /* the storage kind; NULL without an alias */
     uint16_t name_rule;           /* enum tt_name_rule */
 };
 /* Returns the kind as which this kind's objects are stored. */
 static inline const struct tt_kind *tt_kind_stored(const struct tt_kind *kind)
 {
-    return kind->home != NULL ? kind->stored : kind;
+    return kind->alias != NULL ? kind->stored : kind;
 }
 enum tt_name_rule {
     TT_NAME_SUBDOMAIN = 0,

@@ -37,7 +37,7 @@ const struct tt_rule *kinds_rule(struct tt_str name); /* NULL if unknown */
 void rule_cause(struct rule_check *ctx, enum tt_issue_kind kind, const struct tt_field_path *path,
                 const char *name, const char *fmt, ...) TT_PRINTF(5, 6);
 /* Formats a value for a message: strings quoted, others as JSON, truncated to 128 characters. */
-const char *rule_show(struct rule_check *ctx, yyjson_mut_val *val);
+const char *rule_format_value(struct rule_check *ctx, yyjson_mut_val *val);
 
 /* Checks that spec.selector matches the template and is not empty. Otherwise pods would be released
  * and recreated endlessly, or all pods would be selected. Does not check that a selector exists. */
@@ -52,7 +52,7 @@ void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
  * the fields allowed for debugging; existing ones are immutable. */
 void kinds_validate_ephemeral(struct tt_issues *causes, yyjson_mut_val *pod, yyjson_mut_val *old);
 /* Warns about fractional bytes in a container's resources, which are at `path`. */
-void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
+void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
                           const struct tt_field_path *path);
 
 #endif

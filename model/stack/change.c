@@ -52,17 +52,17 @@ static int find_value(void *ctx, const struct tt_object_ref *ref, yyjson_val **r
                       struct tt_err *err)
 {
     const struct tt_stack_world *world = ctx;
-    const struct tt_part *part = world->planned ? tt_graph_part_of(world->graph, ref) : NULL;
+    const struct tt_stack_resource *resource = world->planned ? tt_graph_find_object(world->graph, ref) : NULL;
     const struct tt_item *item;
-    if (part != NULL && world->planned[part - world->graph->parts] != NULL) {
-        *ret_root = world->planned[part - world->graph->parts];
+    if (resource != NULL && world->planned[resource - world->graph->resources] != NULL) {
+        *ret_root = world->planned[resource - world->graph->resources];
         return TT_OK;
     }
-    if (part != NULL) {
+    if (resource != NULL) {
         return tt_world_get(world, ref, &item, ret_root, err);
     }
     int r = tt_world_may_read(world, ref, err);
-    r = r == TT_OK ? tt_future_get(world->future, ref, world->arena, ret_root, err) : r;
+    r = r == TT_OK ? tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err) : r;
     return r == TT_OK && *ret_root == NULL ? tt_world_get(world, ref, &item, ret_root, err) : r;
 }
 
@@ -73,10 +73,10 @@ static bool is_plain(const struct tt_stack_world *world)
     return world->stack.name.len == 0;
 }
 
-static bool mark(const struct tt_stack_world *world, const struct tt_part *part,
+static bool mark(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
                  yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
-    bool is_sent_back = world->is_back && tt_kind_is_stack(part->kind);
+    bool is_rollback = world->is_rollback && tt_kind_is_stack(resource->kind);
     yyjson_mut_val *annotations = tt_json_mut_get(root, "metadata.annotations");
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_KEY_SIZE_MAX);
@@ -89,9 +89,9 @@ static bool mark(const struct tt_stack_world *world, const struct tt_part *part,
             return false;
         }
     }
-    return tt_json_put_str(doc, annotations, TT_STR(TT_STACK_MARK), tt_buf_view(&text)) &&
-           (!is_sent_back ||
-            tt_json_put_str(doc, annotations, TT_STR(TT_STACK_BACK), TT_STR("true")));
+    return tt_json_put_str(doc, annotations, TT_STR(TT_STACK_ANNOTATION), tt_buf_view(&text)) &&
+           (!is_rollback ||
+            tt_json_put_str(doc, annotations, TT_STR(TT_STACK_ROLLBACK), TT_STR("true")));
 }
 
 static bool is_unknown(yyjson_mut_val *val)
@@ -101,62 +101,62 @@ static bool is_unknown(yyjson_mut_val *val)
 
 /* Moves unknown values from a Secret's stringData to data. Base64 encoding would hide that they are
  * unknown. */
-static bool fold_unknown(const struct tt_object *wish)
+static bool fold_unknown(const struct tt_object *desired)
 {
     yyjson_mut_val *texts =
-        tt_kind_holds_secrets(wish->kind) ? yyjson_mut_obj_get(wish->root, "stringData") : NULL;
+        tt_kind_holds_secrets(desired->kind) ? yyjson_mut_obj_get(desired->root, "stringData") : NULL;
     yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(texts);
     bool ok = true;
     for (yyjson_mut_val *key; ok && (key = yyjson_mut_obj_iter_next(&members)) != NULL;) {
         if (!is_unknown(yyjson_mut_obj_iter_get_val(key))) {
             continue;
         }
-        yyjson_mut_val *data = yyjson_mut_obj_get(wish->root, "data");
+        yyjson_mut_val *data = yyjson_mut_obj_get(desired->root, "data");
         if (!yyjson_mut_is_obj(data)) { /* absent, or unknown as a whole */
-            data = yyjson_mut_obj(wish->doc);
-            ok = tt_json_put(wish->doc, wish->root, TT_STR("data"), data);
+            data = yyjson_mut_obj(desired->doc);
+            ok = tt_json_put(desired->doc, desired->root, TT_STR("data"), data);
         }
         ok =
-            ok && tt_json_put(wish->doc, data, tt_json_mut_str_of(key),
-                              tt_json_copy_values(wish->doc, yyjson_mut_obj_iter_remove(&members)));
+            ok && tt_json_put(desired->doc, data, tt_json_mut_str_of(key),
+                              tt_json_copy_values(desired->doc, yyjson_mut_obj_iter_remove(&members)));
     }
     return ok;
 }
 
 /* Builds the desired object, including its last-applied annotation. */
-static int make_wish(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
+static int build_desired(const struct tt_stack_world *world, struct tt_stack_change *change, struct tt_err *err)
 {
-    struct tt_object *wish = &step->wanted;
-    struct tt_fill fill = {.graph = world->graph,
+    struct tt_object *desired = &change->desired;
+    struct tt_interpolate interp = {.graph = world->graph,
                            .doc = tt_json_new(world->arena),
                            .is_literal = is_plain(world),
                            .find = find_value,
                            .ctx = (void *)(uintptr_t)world};
     struct tt_field_path path = {.name = TT_STR("object")};
-    *wish = (struct tt_object){
-        .kind = step->part->kind, .arena = world->arena, .doc = fill.doc, .root = NULL};
-    int r = fill.doc != NULL ? tt_fill_part(&fill, step->part, &path, &wish->root, err)
+    *desired = (struct tt_object){
+        .kind = change->resource->kind, .arena = world->arena, .doc = interp.doc, .root = NULL};
+    int r = interp.doc != NULL ? tt_interpolate_resource(&interp, change->resource, &path, &desired->root, err)
                              : TT_TOO_LARGE(err, "the stack");
-    step->unknown_count = fill.unknown_count;
-    step->unknown = fill.unknown;
-    if (r == TT_OK && !is_plain(world) && !mark(world, step->part, wish->doc, wish->root)) {
+    change->unknown_count = interp.unknown_count;
+    change->unknown = interp.unknown;
+    if (r == TT_OK && !is_plain(world) && !mark(world, change->resource, desired->doc, desired->root)) {
         r = TT_TOO_LARGE(err, "the stack");
     }
     if (r == TT_OK) {
-        yyjson_mut_doc_set_root(wish->doc, wish->root);
-        r = tt_applied_set(wish->doc, wish->root, err);
+        yyjson_mut_doc_set_root(desired->doc, desired->root);
+        r = tt_applied_set(desired->doc, desired->root, err);
     }
-    if (r == TT_OK && step->unknown_count > 0 && !fold_unknown(wish)) {
+    if (r == TT_OK && change->unknown_count > 0 && !fold_unknown(desired)) {
         r = TT_TOO_LARGE(err, "the stack");
     }
-    return r == TT_OK && !tt_object_fold(wish->kind, wish->doc, wish->root)
+    return r == TT_OK && !tt_object_normalize(desired->kind, desired->doc, desired->root)
                ? TT_TOO_LARGE(err, "the stack")
                : r;
 }
 
 /* ---- differences ---- */
 
-static const char *keep_message(const struct tt_stack_world *world, struct tt_str message)
+static const char *copy_message(const struct tt_stack_world *world, struct tt_str message)
 {
     const char *text = tt_arena_strndup(world->arena, message.ptr, message.len);
     return text != NULL ? text : "the reason exceeds the size limit";
@@ -170,33 +170,33 @@ static struct tt_str applied_of(yyjson_val *object)
 
 /* Chooses an unused name for the successor, because an existing object must not be adopted without
  * permission. */
-static bool name_successor(const struct tt_stack_world *world, struct tt_step *step)
+static bool name_successor(const struct tt_stack_world *world, struct tt_stack_change *change)
 {
-    if (step->kind != TT_STEP_REPLACE || !step->part->is_made_first) {
+    if (change->kind != TT_STACK_REPLACE || !change->resource->creates_first) {
         return true;
     }
-    struct tt_part next = *step->part;
+    struct tt_stack_resource next = *change->resource;
     unsigned tries = 0;
     do {
         next.ref.name = tt_graph_successor(world->graph, &next, world->arena);
     } while (next.ref.name.len > 0 && tt_world_item(world, &next.ref) != NULL &&
              ++tries < SUCCESSORS_MAX);
-    step->successor = next.ref.name;
-    return step->successor.len > 0 &&
-           tt_json_set_str(step->wanted.doc, step->wanted.root, "metadata.name", step->successor);
+    change->successor = next.ref.name;
+    return change->successor.len > 0 &&
+           tt_json_set_str(change->desired.doc, change->desired.root, "metadata.name", change->successor);
 }
 
 /* Returns why the object cannot be replaced, or NULL if it can. `fields` lists the changed
  * immutable fields. */
-static const char *why_not_replace(const struct tt_stack_world *world, const struct tt_step *step,
+static const char *why_not_replace(const struct tt_stack_world *world, const struct tt_stack_change *change,
                                    const char *fields)
 {
     const char *before = "", *after = NULL;
     if (is_plain(world)) {
         after = " cannot be changed: delete the object first";
-    } else if (step->is_adoption) {
+    } else if (change->is_adoption) {
         after = " cannot be changed, and adoption never deletes an object: match the existing value, or delete the object first";
-    } else if (step->part->is_protected) {
+    } else if (change->resource->is_protected) {
         before = "the resource is protected, and changing ";
         after = " would replace it: revert the change, or set protect: false first";
     } else {
@@ -208,22 +208,22 @@ static const char *why_not_replace(const struct tt_stack_world *world, const str
 
 /* Makes the change a REPLACE, or rejects it. `fields` names the fields that force the
  * replacement. */
-static int replace_for(const struct tt_stack_world *world, struct tt_step *step,
+static int replace_for(const struct tt_stack_world *world, struct tt_stack_change *change,
                        struct tt_str fields, struct tt_err *err)
 {
-    step->why = keep_message(world, fields);
-    step->kind = TT_STEP_REPLACE;
-    const char *refusal = why_not_replace(world, step, step->why);
-    if (refusal != NULL) {
-        step->kind = TT_STEP_REFUSED;
-        step->why = refusal;
+    change->why = copy_message(world, fields);
+    change->kind = TT_STACK_REPLACE;
+    const char *rejection = why_not_replace(world, change, change->why);
+    if (rejection != NULL) {
+        change->kind = TT_STACK_REJECTED;
+        change->why = rejection;
     }
-    return step->why != NULL && name_successor(world, step) ? TT_OK
+    return change->why != NULL && name_successor(world, change) ? TT_OK
                                                             : TT_TOO_LARGE(err, "the stack");
 }
 
 /* Handles an invalid update: the object is replaced if it would be valid as a new object. */
-static int judge_refused(const struct tt_stack_world *world, struct tt_step *step,
+static int replace_or_reject(const struct tt_stack_world *world, struct tt_stack_change *change,
                          const struct tt_issues *causes, struct tt_err *err)
 {
     struct tt_issues alone;
@@ -231,95 +231,95 @@ static int judge_refused(const struct tt_stack_world *world, struct tt_step *ste
     TT_AUTO_BUF struct tt_buf text = {0};
     tt_issues_init(&alone, world->arena);
     tt_err_init(&cause);
-    step->kind = TT_STEP_REFUSED;
-    if (tt_object_validate(&step->wanted, &alone, &cause) != TT_OK) {
-        step->why = keep_message(world, alone.refusal);
+    change->kind = TT_STACK_REJECTED;
+    if (tt_object_validate(&change->desired, &alone, &cause) != TT_OK) {
+        change->why = copy_message(world, alone.rejection);
         return TT_OK;
     }
     tt_buf_init(&text, WHY_MAX);
     for (size_t i = 0; i < causes->count; i++) {
         tt_buf_printf(&text, "%s%.*s", i > 0 ? ", " : "", TT_STR_ARG(causes->items[i].field));
     }
-    return replace_for(world, step, tt_buf_view(&text), err);
+    return replace_for(world, change, tt_buf_view(&text), err);
 }
 
-static int normalise(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
+static int normalise(const struct tt_stack_world *world, struct tt_stack_change *change, struct tt_err *err)
 {
     struct tt_issues causes;
     struct tt_err cause;
     tt_issues_init(&causes, world->arena);
     tt_err_init(&cause);
-    int r = step->unknown_count == 0
-                ? tt_object_adopt(&step->wanted, TT_FIELDS_STRICT, &causes, &cause)
+    int r = change->unknown_count == 0
+                ? tt_object_adopt(&change->desired, TT_FIELDS_STRICT, &causes, &cause)
                 : TT_OK;
-    r = r == TT_OK ? tt_object_prepare_update(&step->wanted, &step->old, TT_PART_MAIN, &cause) : r;
+    r = r == TT_OK ? tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, &cause) : r;
     if (r == TT_ETOOLARGE) {
         return TT_TOO_LARGE(err, "the stack");
     }
     if (r != TT_OK) {
-        step->kind = TT_STEP_REFUSED;
-        step->why = keep_message(world, tt_str_c(tt_err_cause(&cause)));
+        change->kind = TT_STACK_REJECTED;
+        change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
         return TT_OK;
     }
-    if (tt_object_equal(&step->wanted, &step->old)) {
-        step->kind = TT_STEP_NONE;
+    if (tt_object_equal(&change->desired, &change->old)) {
+        change->kind = TT_STACK_UNCHANGED;
         return TT_OK;
     }
-    step->kind = TT_STEP_UPDATE;
-    r = step->unknown_count == 0
-            ? tt_object_validate_update(&step->wanted, &step->old, TT_PART_MAIN, &causes, &cause)
+    change->kind = TT_STACK_UPDATE;
+    r = change->unknown_count == 0
+            ? tt_object_validate_update(&change->desired, &change->old, TT_PART_MAIN, &causes, &cause)
             : TT_OK;
-    return r == TT_OK ? TT_OK : judge_refused(world, step, &causes, err);
+    return r == TT_OK ? TT_OK : replace_or_reject(world, change, &causes, err);
 }
 
 /* Initializes the desired object as a copy of the stored one. */
-static bool start_from_old(struct tt_step *step)
+static bool start_from_old(struct tt_stack_change *change)
 {
-    yyjson_mut_doc *doc = tt_json_new(step->old.arena);
-    step->wanted = step->old;
-    step->wanted.doc = doc;
-    step->wanted.root = doc != NULL ? tt_json_copy_values(doc, step->old.root) : NULL;
-    if (step->wanted.root == NULL) {
+    yyjson_mut_doc *doc = tt_json_new(change->old.arena);
+    change->desired = change->old;
+    change->desired.doc = doc;
+    change->desired.root = doc != NULL ? tt_json_copy_values(doc, change->old.root) : NULL;
+    if (change->desired.root == NULL) {
         return false;
     }
-    yyjson_mut_doc_set_root(doc, step->wanted.root);
-    step->wanted.versions =
-        step->old.versions != NULL ? tt_json_copy_values(doc, step->old.versions) : NULL;
-    return step->old.versions == NULL || step->wanted.versions != NULL;
+    yyjson_mut_doc_set_root(doc, change->desired.root);
+    change->desired.versions =
+        change->old.versions != NULL ? tt_json_copy_values(doc, change->old.versions) : NULL;
+    return change->old.versions == NULL || change->desired.versions != NULL;
 }
 
 /* Merges change->desired into the stored object and leaves the result in change->desired. */
-static int compare(const struct tt_stack_world *world, struct tt_step *step, bool may_pare,
+static int compare(const struct tt_stack_world *world, struct tt_stack_change *change, bool may_trim,
                    struct tt_err *err)
 {
-    const struct tt_kind *kind = step->part->kind;
+    const struct tt_kind *kind = change->resource->kind;
     const struct tt_type *type = kind->has_strategic ? kind->type : NULL;
-    struct tt_object wish = step->wanted;
-    struct tt_str before = applied_of(step->stored);
+    struct tt_object desired = change->desired;
+    struct tt_str before = applied_of(change->stored);
     struct tt_str now = tt_json_mut_str_of(tt_json_member(
-        tt_json_mut_get(wish.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
+        tt_json_mut_get(desired.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
     yyjson_mut_val *last = NULL;
-    step->is_drift = !step->is_adoption && tt_str_eq(before, now); /* an adopted object may have an old annotation */
-    int r = may_pare ? tt_edit_pare(&wish, step->stored, &step->old, &step->kept, err) : TT_OK;
-    step->is_pared = step->old.root != NULL;
-    if (r == TT_OK && !step->is_pared) {
-        if (step->is_drift && step->unknown_count == 0 && tt_json_within(wish.root, step->stored)) {
+    change->is_drift = !change->is_adoption && tt_str_eq(before, now); /* an adopted object may have an old annotation */
+    int r = may_trim ? tt_edit_trim(&desired, change->stored, &change->old, &change->kept, err) : TT_OK;
+    change->is_trimmed = change->old.root != NULL;
+    if (r == TT_OK && !change->is_trimmed) {
+        if (change->is_drift && change->unknown_count == 0 && tt_json_within(desired.root, change->stored)) {
             return TT_OK;
         }
-        r = tt_object_parsed(kind, world->arena, step->stored, 0, &step->old, err);
+        r = tt_object_parsed(kind, world->arena, change->stored, 0, &change->old, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    if (!start_from_old(step)) {
+    if (!start_from_old(change)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    tt_applied_get(world->arena, step->old.root, &last);
-    if (last != NULL && !tt_object_fold(kind, step->old.doc, last)) {
+    tt_applied_get(world->arena, change->old.root, &last);
+    if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    r = tt_applied_merge(type, step->wanted.doc, step->wanted.root, last, wish.root, err);
-    return r == TT_OK ? normalise(world, step, err) : r;
+    r = tt_applied_merge(type, change->desired.doc, change->desired.root, last, desired.root, err);
+    return r == TT_OK ? normalise(world, change, err) : r;
 }
 
 /* ---- ownership ---- */
@@ -335,22 +335,22 @@ static bool is_owned(const struct tt_stack_world *world, yyjson_val *object)
     return tt_world_item(world, &ref) != NULL;
 }
 
-static void refuse_foreign(const struct tt_stack_world *world, struct tt_step *step)
+static void reject_unowned(const struct tt_stack_world *world, struct tt_stack_change *change)
 {
     const char *kind =
-        tt_arena_printf(world->arena, "%.*s %.*s", TT_STR_ARG(step->part->kind->kind),
-                        TT_STR_ARG(step->part->ref.name));
-    struct tt_str owner = tt_stack_mark(step->stored);
-    step->kind = TT_STEP_REFUSED;
-    step->why = is_owned(world, step->stored)
+        tt_arena_printf(world->arena, "%.*s %.*s", TT_STR_ARG(change->resource->kind->kind),
+                        TT_STR_ARG(change->resource->ref.name));
+    struct tt_str owner = tt_stack_mark(change->stored);
+    change->kind = TT_STACK_REJECTED;
+    change->why = is_owned(world, change->stored)
                     ? tt_arena_printf(world->arena,
                                       "%s belongs to the stack %.*s: remove it from that stack first (deletionPolicy: Retain keeps the object)",
                                       kind, TT_STR_ARG(owner))
                     : tt_arena_printf(world->arena,
                                       "%s already exists and belongs to no stack: set adopt: true to adopt it",
                                       kind);
-    if (step->why == NULL) {
-        step->why = "the object is not owned by this stack";
+    if (change->why == NULL) {
+        change->why = "the object is not owned by this stack";
     }
 }
 
@@ -360,53 +360,53 @@ static bool is_bad_value(int r)
     return r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN;
 }
 
-static int find_step(const struct tt_stack_world *world, const struct tt_part *part, bool may_pare,
-                     struct tt_step *step, struct tt_err *err)
+static int find_change(const struct tt_stack_world *world, const struct tt_stack_resource *resource, bool may_trim,
+                     struct tt_stack_change *change, struct tt_err *err)
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    *step = (struct tt_step){.part = part, .kind = TT_STEP_NONE};
+    *change = (struct tt_stack_change){.resource = resource, .kind = TT_STACK_UNCHANGED};
     struct tt_stack_world reading = *world;
     reading.arena = world->stored_arena != NULL ? world->stored_arena : world->arena;
-    int r = tt_world_get(&reading, &part->ref, &step->item, &step->stored, err);
+    int r = tt_world_get(&reading, &resource->ref, &change->item, &change->stored, err);
     if (r != TT_OK) {
         return r;
     }
-    r = make_wish(world, step, &cause);
+    r = build_desired(world, change, &cause);
     if (is_bad_value(r)) {
-        step->kind = TT_STEP_REFUSED;
-        step->why = keep_message(world, tt_str_c(tt_err_cause(&cause)));
+        change->kind = TT_STACK_REJECTED;
+        change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
         return TT_OK;
     }
     if (r != TT_OK) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
-    if (step->item == NULL) {
-        step->kind = TT_STEP_CREATE;
+    if (change->item == NULL) {
+        change->kind = TT_STACK_CREATE;
         return TT_OK;
     }
-    step->is_adoption = !is_plain(world) && !tt_is_marked_by(step->stored, &world->stack);
-    if (step->is_adoption && (!part->may_adopt || is_owned(world, step->stored))) {
-        refuse_foreign(world, step);
+    change->is_adoption = !is_plain(world) && !tt_is_marked_by(change->stored, &world->stack);
+    if (change->is_adoption && (!resource->may_adopt || is_owned(world, change->stored))) {
+        reject_unowned(world, change);
         return TT_OK;
     }
-    if (tt_json_get_str(step->stored, "metadata.deletionTimestamp").len > 0) {
-        step->kind = TT_STEP_GOING;
+    if (tt_json_get_str(change->stored, "metadata.deletionTimestamp").len > 0) {
+        change->kind = TT_STACK_DELETING;
         return TT_OK;
     }
-    return compare(world, step, may_pare, err);
+    return compare(world, change, may_trim, err);
 }
 
-int tt_step_find(const struct tt_stack_world *world, const struct tt_part *part,
-                 struct tt_step *ret_step, struct tt_err *err)
+int tt_stack_change_find(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
+                 struct tt_stack_change *ret_change, struct tt_err *err)
 {
-    return find_step(world, part, false, ret_step, err);
+    return find_change(world, resource, false, ret_change, err);
 }
 
-int tt_step_find_pared(const struct tt_stack_world *world, const struct tt_part *part,
-                       struct tt_step *ret_step, struct tt_err *err)
+int tt_stack_change_find_trimmed(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
+                       struct tt_stack_change *ret_change, struct tt_err *err)
 {
-    return find_step(world, part, tt_kind_is_stack(part->kind), ret_step, err);
+    return find_change(world, resource, tt_kind_is_stack(resource->kind), ret_change, err);
 }
 
 /* Returns the serialized size in bytes, or a value above any object limit on overflow. */
@@ -418,13 +418,13 @@ static size_t size_of(yyjson_mut_val *object)
     return tt_buf_ok(&text) ? text.len : SIZE_MAX / 2;
 }
 
-bool tt_step_needs_whole(const struct tt_step *step)
+bool tt_stack_change_needs_full(const struct tt_stack_change *change)
 {
-    if (!step->is_pared || step->kind != TT_STEP_UPDATE) {
-        return step->is_pared && step->kind != TT_STEP_NONE;
+    if (!change->is_trimmed || change->kind != TT_STACK_UPDATE) {
+        return change->is_trimmed && change->kind != TT_STACK_UNCHANGED;
     }
-    return step->item->value.bytes.len + size_of(step->wanted.root) >
-           TT_OBJECT_SIZE_MAX + size_of(step->old.root);
+    return change->item->value.bytes.len + size_of(change->desired.root) >
+           TT_OBJECT_SIZE_MAX + size_of(change->old.root);
 }
 
 /* ---- unknown values ---- */
@@ -448,7 +448,7 @@ static bool holds_unknown(yyjson_mut_val *val)
 }
 
 /* Reports whether the field contains an unknown value or is inside one. */
-static bool is_in_doubt(yyjson_mut_val *val, struct tt_str field)
+static bool depends_on_unknown(yyjson_mut_val *val, struct tt_str field)
 {
     struct tt_str member;
     while (!is_unknown(val) && tt_path_next(&field, &member)) {
@@ -460,7 +460,7 @@ static bool is_in_doubt(yyjson_mut_val *val, struct tt_str field)
 /* Copies `val`, replacing each unknown value with its old value or omitting it if there was none.
  * Returns NULL if `val` itself is omitted or *ret_is_full is set. The document's depth bounds the
  * recursion. */
-static yyjson_mut_val *as_before(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
+static yyjson_mut_val *with_old_values(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjson_mut_val *was,
                                  bool *ret_is_full)
 {
     if (is_unknown(val) && was == NULL) {
@@ -480,13 +480,13 @@ static yyjson_mut_val *as_before(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjso
         struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *old =
             holds_unknown(item) ? yyjson_mut_obj_iter_getn(&members, name.ptr, name.len) : NULL;
-        yyjson_mut_val *member = as_before(doc, item, old, ret_is_full);
+        yyjson_mut_val *member = with_old_values(doc, item, old, ret_is_full);
         *ret_is_full |=
             member != NULL && !yyjson_mut_obj_add(copy, tt_json_copy_values(doc, key), member);
     }
     yyjson_mut_arr_foreach(val, i, n, item)
     {
-        yyjson_mut_val *next = as_before(doc, item, yyjson_mut_arr_iter_next(&items), ret_is_full);
+        yyjson_mut_val *next = with_old_values(doc, item, yyjson_mut_arr_iter_next(&items), ret_is_full);
         *ret_is_full |= next != NULL && !yyjson_mut_arr_append(copy, next);
     }
     return copy;
@@ -494,71 +494,71 @@ static yyjson_mut_val *as_before(yyjson_mut_doc *doc, yyjson_mut_val *val, yyjso
 
 /* Appends the changed immutable fields to `text`; with `only_unknown`, only those that depend on
  * unknown values. */
-static void list_fixed(const struct tt_object *object, const struct tt_object *old,
-                       bool only_in_doubt, struct tt_buf *text)
+static void list_immutable(const struct tt_object *object, const struct tt_object *old,
+                       bool only_unknown, struct tt_buf *text)
 {
     struct tt_issues causes;
     tt_issues_init(&causes, object->arena);
-    tt_object_check_fixed(object, old, &causes);
+    tt_object_check_immutable(object, old, &causes);
     for (size_t i = 0; i < causes.count; i++) {
         struct tt_str field = causes.items[i].field;
-        if (!only_in_doubt || is_in_doubt(object->root, field)) {
+        if (!only_unknown || depends_on_unknown(object->root, field)) {
             tt_buf_printf(text, "%s%.*s", text->len > 0 ? ", " : "", TT_STR_ARG(field));
         }
     }
 }
 
-int tt_step_foresee(const struct tt_stack_world *world, struct tt_step *step, struct tt_err *err)
+int tt_stack_change_preview(const struct tt_stack_world *world, struct tt_stack_change *change, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf fields;
-    struct tt_object known = step->wanted;
+    struct tt_object known = change->desired;
     struct tt_issues issues;
-    if (step->kind != TT_STEP_UPDATE || step->unknown_count == 0) {
+    if (change->kind != TT_STACK_UPDATE || change->unknown_count == 0) {
         return TT_OK;
     }
     tt_buf_init(&fields, WHY_MAX);
     tt_issues_init(&issues, world->arena);
     bool is_full = false;
-    known.root = as_before(known.doc, known.root, step->old.root, &is_full);
+    known.root = with_old_values(known.doc, known.root, change->old.root, &is_full);
     if (is_full) {
         return TT_TOO_LARGE(err, "the stack");
     }
     if (tt_object_adopt(&known, TT_FIELDS_WARN, &issues, NULL) == TT_OK &&
-        tt_object_prepare_update(&known, &step->old, TT_PART_MAIN, NULL) == TT_OK) {
-        list_fixed(&known, &step->old, false, &fields); /* compares the normalized form */
+        tt_object_prepare_update(&known, &change->old, TT_PART_MAIN, NULL) == TT_OK) {
+        list_immutable(&known, &change->old, false, &fields); /* compares the normalized form */
     }
     if (fields.len > 0) {
-        return replace_for(world, step, tt_buf_view(&fields), err);
+        return replace_for(world, change, tt_buf_view(&fields), err);
     }
-    list_fixed(&step->wanted, &step->old, true, &fields);
+    list_immutable(&change->desired, &change->old, true, &fields);
     if (fields.len == 0) {
         return TT_OK;
     }
-    if (why_not_replace(world, step, "") != NULL) {
+    if (why_not_replace(world, change, "") != NULL) {
         tt_buf_c(&fields, " cannot be changed, and replacement is not allowed: this fails if the value known after apply differs");
-        step->why = keep_message(world, tt_buf_view(&fields));
+        change->why = copy_message(world, tt_buf_view(&fields));
         return TT_OK;
     }
     tt_buf_c(&fields, ", unless the value known after apply is unchanged");
-    return replace_for(world, step, tt_buf_view(&fields), err);
+    return replace_for(world, change, tt_buf_view(&fields), err);
 }
 
-bool tt_step_is_changing(const struct tt_step *step)
+bool tt_stack_change_writes(const struct tt_stack_change *change)
 {
-    return step->kind == TT_STEP_CREATE || step->kind == TT_STEP_UPDATE ||
-           step->kind == TT_STEP_REPLACE;
+    return change->kind == TT_STACK_CREATE || change->kind == TT_STACK_UPDATE ||
+           change->kind == TT_STACK_REPLACE;
 }
 
-int tt_step_find_deletion(const struct tt_stack_world *world, bool is_good, struct tt_step *step,
+int tt_stack_change_check_deleted(const struct tt_stack_world *world, bool was_ready, struct tt_stack_change *change,
                           struct tt_err *err)
 {
-    struct tt_holding holding;
-    TT_ASSERT(step->kind == TT_STEP_CREATE);
-    int r = tt_holding_get(world->version, world->arena, &world->stack, step->part->name, &holding,
+    struct tt_inventory_entry entry;
+    TT_ASSERT(change->kind == TT_STACK_CREATE);
+    int r = tt_inventory_get(world->version, world->arena, &world->stack, change->resource->name, &entry,
                            err);
-    step->is_drift = r == TT_OK && is_good && holding.item != NULL &&
-                     tt_is_same_object(&holding.ref, &step->part->ref) &&
-                     !(holding.past & TT_HOLDING_REPLACED);
+    change->is_drift = r == TT_OK && was_ready && entry.item != NULL &&
+                     tt_is_same_object(&entry.ref, &change->resource->ref) &&
+                     !(entry.flags & TT_INVENTORY_REPLACED);
     return r;
 }
 
@@ -566,7 +566,7 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
                      yyjson_mut_val **ret_outputs, const char **ret_why, struct tt_err *err)
 {
     struct tt_err cause;
-    struct tt_fill fill = {
+    struct tt_interpolate interp = {
         .graph = world->graph, .doc = doc, .find = find_value, .ctx = (void *)(uintptr_t)world};
     struct tt_field_path path = {.name = TT_STR("outputs")};
     yyjson_val *key, *val;
@@ -575,10 +575,10 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
     *ret_why = NULL;
     yyjson_obj_foreach(outputs, i, n, key, val)
     {
-        size_t before = fill.unknown_count;
+        size_t before = interp.unknown_count;
         yyjson_mut_val *value = NULL;
         tt_err_init(&cause);
-        int r = tt_fill(&fill, NULL, val, &path, &value, &cause);
+        int r = tt_interpolate(&interp, NULL, val, &path, &value, &cause);
         if (is_bad_value(r)) {
             *ret_why = tt_arena_printf(world->arena, "spec.outputs.%s: %s", yyjson_get_str(key),
                                        tt_err_cause(&cause));
@@ -587,7 +587,7 @@ int tt_stack_outputs(const struct tt_stack_world *world, yyjson_val *outputs, yy
         if (r != TT_OK) {
             return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
         }
-        if (fill.unknown_count == before &&
+        if (interp.unknown_count == before &&
             !tt_json_put(doc, *ret_outputs, tt_json_str_of(key), value)) {
             return TT_TOO_LARGE(err, "the stack");
         }

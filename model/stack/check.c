@@ -8,20 +8,20 @@
 enum {
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
-    FILLED_MAX = 256 << 20, /* total bytes; parameters can expand a Stack 1000-fold */
+    EXPANDED_MAX = 256 << 20, /* total bytes; parameters can expand a Stack 1000-fold */
 };
 
 struct check {
     const struct tt_graph *graph; /* borrowed */
     struct tt_issues *issues;     /* borrowed */
     struct tt_arena *scratch;     /* owned; holds one object */
-    size_t *filled;               /* borrowed; bytes so far, including parent Stacks */
+    size_t *expanded;               /* borrowed; bytes so far, including parent Stacks */
 };
 
 static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
-                       struct tt_issues *issues, size_t *filled, struct tt_err *err);
+                       struct tt_issues *issues, size_t *expanded, struct tt_err *err);
 
-static void take_over(struct check *check, const struct tt_issues *found,
+static void copy_issues(struct check *check, const struct tt_issues *found,
                       const struct tt_field_path *path)
 {
     struct tt_str prefix = tt_field_path_format(path, check->scratch);
@@ -35,18 +35,18 @@ static void take_over(struct check *check, const struct tt_issues *found,
     check->issues->dropped += found->dropped;
 }
 
-static int check_inner(struct check *check, const struct tt_part *part, struct tt_issues *found,
+static int check_nested(struct check *check, const struct tt_stack_resource *resource, struct tt_issues *found,
                        struct tt_err *err)
 {
     const struct tt_graph_source source = {.arena = check->scratch,
                                            .kinds = check->graph->kinds,
-                                           .ns = part->ref.ns,
-                                           .spec = yyjson_obj_get(part->object, "spec")};
-    struct tt_graph inner;
-    int r = tt_graph_read(&source, found, &inner, err);
+                                           .ns = resource->ref.ns,
+                                           .spec = yyjson_obj_get(resource->object, "spec")};
+    struct tt_graph nested;
+    int r = tt_graph_read(&source, found, &nested, err);
     return r != TT_OK ? r
-                      : check_graph(&inner, yyjson_obj_get(source.spec, "outputs"), NULL, found,
-                                    check->filled, err);
+                      : check_graph(&nested, yyjson_obj_get(source.spec, "outputs"), NULL, found,
+                                    check->expanded, err);
 }
 
 /* Checks the object as a create would. It contains placeholders if unknown_count > 0. */
@@ -63,33 +63,33 @@ static int check_object(struct tt_object *object, size_t unknown_count, struct t
     return r == TT_OK && unknown_count == 0 ? tt_object_validate(object, found, err) : r;
 }
 
-static int check_part(struct check *check, const struct tt_part *part,
+static int check_resource(struct check *check, const struct tt_stack_resource *resource,
                       const struct tt_field_path *path, struct tt_err *err)
 {
-    struct tt_fill fill = {
+    struct tt_interpolate interp = {
         .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
-    struct tt_object object = {.kind = part->kind, .arena = check->scratch, .doc = fill.doc};
+    struct tt_object object = {.kind = resource->kind, .arena = check->scratch, .doc = interp.doc};
     struct tt_issues found;
     struct tt_err own;
     tt_err_init(&own);
     tt_issues_init(&found, check->scratch);
     size_t before = tt_issues_total(check->issues);
-    int r = fill.doc != NULL ? tt_fill_part(&fill, part, path, &object.root, err)
+    int r = interp.doc != NULL ? tt_interpolate_resource(&interp, resource, path, &object.root, err)
                              : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     if (r != TT_OK || tt_issues_total(check->issues) > before) {
         return r;
     }
     yyjson_mut_doc_set_root(object.doc, object.root);
-    r = check_object(&object, fill.unknown_count, &found, &own);
-    if (r == TT_OK && tt_kind_is_stack(part->kind)) {
-        r = check_inner(check, part, &found, &own);
+    r = check_object(&object, interp.unknown_count, &found, &own);
+    if (r == TT_OK && tt_kind_is_stack(resource->kind)) {
+        r = check_nested(check, resource, &found, &own);
     }
     if (r != TT_OK && tt_issues_total(&found) == 0) {
         tt_issues_add(check->issues, TT_ISSUE_INVALID, tt_field_path_format(path, check->scratch),
                       "%s", tt_err_cause(&own));
     }
     if (tt_issues_total(&found) > 0) {
-        take_over(check, &found, path);
+        copy_issues(check, &found, path);
     }
     return TT_OK;
 }
@@ -98,24 +98,24 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path path = {.parent = &spec, .name = TT_STR("outputs")};
-    struct tt_fill fill = {
+    struct tt_interpolate interp = {
         .graph = check->graph, .doc = tt_json_new(check->scratch), .issues = check->issues};
     yyjson_mut_val *value = NULL;
-    return outputs == NULL || fill.doc == NULL ? TT_OK
-                                               : tt_fill(&fill, NULL, outputs, &path, &value, err);
+    return outputs == NULL || interp.doc == NULL ? TT_OK
+                                               : tt_interpolate(&interp, NULL, outputs, &path, &value, err);
 }
 
 /* Adds the scratch arena's usage to the total and resets the arena. */
-static int count_filled(struct check *check, struct tt_err *err)
+static int count_expanded(struct check *check, struct tt_err *err)
 {
-    *check->filled += tt_arena_used(check->scratch);
+    *check->expanded += tt_arena_used(check->scratch);
     tt_arena_reset(check->scratch);
     tt_arena_hold_secret(check->scratch); /* the next object may be a Secret too */
-    return *check->filled <= FILLED_MAX
+    return *check->expanded <= EXPANDED_MAX
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE,
                          "spec: the stack exceeds %d MiB after parameter interpolation: split it into several stacks",
-                         FILLED_MAX >> 20);
+                         EXPANDED_MAX >> 20);
 }
 
 /* Reports whether the resource must be checked again. The result depends on its own text, the
@@ -123,42 +123,42 @@ static int count_filled(struct check *check, struct tt_err *err)
  * expanded size is counted. */
 static bool may_differ(const struct tt_graph *graph, const bool *is_edited, uint32_t at)
 {
-    const struct tt_part *part = &graph->parts[at];
-    bool may = is_edited == NULL || is_edited[at] || part->has_parameters || part->refers_beside ||
-               tt_kind_is_stack(part->kind);
-    for (uint32_t n = 0; !may && n < part->need_count; n++) {
-        may = is_edited[part->needs[n]];
+    const struct tt_stack_resource *resource = &graph->resources[at];
+    bool may = is_edited == NULL || is_edited[at] || resource->has_parameters || resource->has_external_refs ||
+               tt_kind_is_stack(resource->kind);
+    for (uint32_t n = 0; !may && n < resource->need_count; n++) {
+        may = is_edited[resource->needs[n]];
     }
     return may;
 }
 
 static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
-                       struct tt_issues *issues, size_t *filled, struct tt_err *err)
+                       struct tt_issues *issues, size_t *expanded, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct check check = {graph, issues, scratch, filled};
+    struct check check = {graph, issues, scratch, expanded};
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
     struct tt_field_path item = {.parent = &list};
     struct tt_field_path path = {.parent = &item, .name = TT_STR("object")};
     int r = TT_OK;
     tt_arena_hold_secret(scratch); /* a Stack may contain Secrets */
-    for (uint32_t i = 0; r == TT_OK && i < graph->part_count; i++) {
+    for (uint32_t i = 0; r == TT_OK && i < graph->resource_count; i++) {
         if (!may_differ(graph, is_edited, i)) {
             continue;
         }
         item.index = i;
-        r = check_part(&check, &graph->parts[i], &path, err);
-        r = r == TT_OK ? count_filled(&check, err) : r;
+        r = check_resource(&check, &graph->resources[i], &path, err);
+        r = r == TT_OK ? count_expanded(&check, err) : r;
     }
     r = r == TT_OK ? check_outputs(&check, outputs, err) : r;
-    r = r == TT_OK ? count_filled(&check, err) : r;
+    r = r == TT_OK ? count_expanded(&check, err) : r;
     return r == TT_OK ? tt_issues_fail(issues, err) : r;
 }
 
 int tt_graph_check(const struct tt_graph *graph, yyjson_val *outputs, const bool *is_edited,
                    struct tt_issues *issues, struct tt_err *err)
 {
-    size_t filled = 0;
-    return check_graph(graph, outputs, is_edited, issues, &filled, err);
+    size_t expanded = 0;
+    return check_graph(graph, outputs, is_edited, issues, &expanded, err);
 }

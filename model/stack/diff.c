@@ -94,7 +94,7 @@ static void add_more(struct walk *walk, struct both vals, const struct tt_field_
     tt_buf_char(walk->more, '\n');
 }
 
-static void tell(struct walk *walk, struct both vals, const struct tt_field_path *path)
+static void add_difference(struct walk *walk, struct both vals, const struct tt_field_path *path)
 {
     tt_arena_reset(walk->arena);
     if (walk->count++ >= TT_DIFF_FIELDS_MAX) {
@@ -117,14 +117,14 @@ static void tell(struct walk *walk, struct both vals, const struct tt_field_path
 static yyjson_mut_val *same_item(yyjson_mut_val *list, yyjson_mut_arr_iter *last,
                                  yyjson_mut_val *like, struct tt_str key)
 {
-    yyjson_mut_val *wanted = tt_json_member(like, key);
-    size_t count = wanted != NULL ? yyjson_mut_arr_size(list) : 0;
+    yyjson_mut_val *target = tt_json_member(like, key);
+    size_t count = target != NULL ? yyjson_mut_arr_size(list) : 0;
     for (size_t i = 0; i < count; i++) {
         if (!yyjson_mut_arr_iter_has_next(last)) {
             *last = yyjson_mut_arr_iter_with(list);
         }
         yyjson_mut_val *item = yyjson_mut_arr_iter_next(last);
-        if (tt_json_equal(tt_json_member(item, key), wanted)) {
+        if (tt_json_equal(tt_json_member(item, key), target)) {
             return item;
         }
     }
@@ -202,7 +202,7 @@ static void compare_lists(struct walk *walk, const struct tt_field *field, struc
 /* ---- objects ---- */
 
 /* Reports whether the field is managed by the system. */
-static bool is_kept_for_itself(const struct tt_field_path *path)
+static bool is_system_field(const struct tt_field_path *path)
 {
     static const char *const roots[] = {"apiVersion", "kind", "status"};
     static const char *const metadata[] = {"name",       "namespace",         "uid",
@@ -221,8 +221,8 @@ static bool is_kept_for_itself(const struct tt_field_path *path)
             return true;
         }
     }
-    static const char *const annotations[] = {TT_LAST_APPLIED, TT_STACK_MARK, TT_STACK_BACK,
-                                              TT_STACK_STAYS};
+    static const char *const annotations[] = {TT_LAST_APPLIED, TT_STACK_ANNOTATION, TT_STACK_ROLLBACK,
+                                              TT_STACK_RETAINED};
     for (size_t i = 0; i < sizeof annotations / sizeof annotations[0]; i++) {
         if (tt_str_eq_c(path->name, annotations[i])) {
             return true;
@@ -240,7 +240,7 @@ static void compare_member(struct walk *walk, const struct tt_type *type, struct
     struct tt_field_path here = {.parent = path, .name = name, .is_key = is_map};
     bool is_list = (vals.before == NULL || yyjson_mut_is_arr(vals.before)) &&
                    (vals.after == NULL || yyjson_mut_is_arr(vals.after));
-    if (is_kept_for_itself(&here)) {
+    if (is_system_field(&here)) {
         return;
     }
     if (is_list) {
@@ -280,7 +280,7 @@ static void compare(struct walk *walk, const struct tt_type *type, struct both v
         compare_objects(walk, type, vals, path);
     } else if (vals.before == NULL || vals.after == NULL ||
                !tt_json_equal(vals.before, vals.after)) {
-        tell(walk, vals, path);
+        add_difference(walk, vals, path);
     }
 }
 

@@ -21,7 +21,7 @@ struct tt_stack_edit {
 /* Removes the unchanged resources from `desired`, and sets *ret_old to `stored` without them. One
  * of them is kept in both; its name is *ret_kept. Does nothing if that would hide a difference:
  * when resources were reordered or either list is empty. */
-int tt_edit_pare(const struct tt_object *wish, yyjson_val *stored, struct tt_object *ret_old,
+int tt_edit_trim(const struct tt_object *desired, yyjson_val *stored, struct tt_object *ret_old,
                  struct tt_str *ret_kept, struct tt_err *err) TT_MUST_USE;
 /* Returns, for tt_graph_check, which objects of `after` are new or changed since `before`. `stack`
  * and `before` are both full or both trimmed; `after` is full. The result is in the arena, or NULL

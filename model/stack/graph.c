@@ -14,7 +14,7 @@ struct reader {
     uint32_t *edges;            /* dependencies of the current resource */
     uint32_t *seen;             /* resource index → 1 + its latest dependent */
     uint32_t edge_count;
-    uint32_t part;              /* of the current resource */
+    uint32_t index;              /* of the current resource */
     bool is_full;               /* the arena is full */
 };
 
@@ -46,16 +46,16 @@ bool tt_kind_holds_secrets(const struct tt_kind *kind)
 static uint32_t *slot_of(const struct tt_graph *graph, struct tt_str name)
 {
     uint32_t at = (uint32_t)tt_str_hash(name) & graph->slot_mask;
-    while (graph->slots[at] != 0 && !tt_str_eq(graph->parts[graph->slots[at] - 1].name, name)) {
+    while (graph->slots[at] != 0 && !tt_str_eq(graph->resources[graph->slots[at] - 1].name, name)) {
         at = (at + 1) & graph->slot_mask;
     }
     return &graph->slots[at];
 }
 
-const struct tt_part *tt_graph_part(const struct tt_graph *graph, struct tt_str name)
+const struct tt_stack_resource *tt_graph_find(const struct tt_graph *graph, struct tt_str name)
 {
-    uint32_t index = graph->part_count > 0 ? *slot_of(graph, name) : 0;
-    return index > 0 ? &graph->parts[index - 1] : NULL;
+    uint32_t index = graph->resource_count > 0 ? *slot_of(graph, name) : 0;
+    return index > 0 ? &graph->resources[index - 1] : NULL;
 }
 
 bool tt_is_same_object(const struct tt_object_ref *a, const struct tt_object_ref *b)
@@ -69,30 +69,30 @@ static uint32_t *object_slot_of(const struct tt_graph *graph, const struct tt_ob
     uint64_t hash = tt_str_hash(ref->name) ^ (3 * tt_str_hash(ref->resource));
     uint32_t at = (uint32_t)hash & graph->slot_mask;
     while (graph->object_slots[at] != 0 &&
-           !tt_is_same_object(&graph->parts[graph->object_slots[at] - 1].ref, ref)) {
+           !tt_is_same_object(&graph->resources[graph->object_slots[at] - 1].ref, ref)) {
         at = (at + 1) & graph->slot_mask;
     }
     return &graph->object_slots[at];
 }
 
-const struct tt_part *tt_graph_part_of(const struct tt_graph *graph,
+const struct tt_stack_resource *tt_graph_find_object(const struct tt_graph *graph,
                                        const struct tt_object_ref *ref)
 {
-    uint32_t index = graph->part_count > 0 ? *object_slot_of(graph, ref) : 0;
-    return index > 0 ? &graph->parts[index - 1] : NULL;
+    uint32_t index = graph->resource_count > 0 ? *object_slot_of(graph, ref) : 0;
+    return index > 0 ? &graph->resources[index - 1] : NULL;
 }
 
 int tt_graph_index(struct tt_graph *graph, struct tt_err *err)
 {
     memset(graph->object_slots, 0, (graph->slot_mask + (size_t)1) * sizeof *graph->object_slots);
-    for (uint32_t i = 0; i < graph->part_count; i++) {
-        const struct tt_part *part = &graph->parts[i];
-        uint32_t *slot = object_slot_of(graph, &part->ref);
+    for (uint32_t i = 0; i < graph->resource_count; i++) {
+        const struct tt_stack_resource *resource = &graph->resources[i];
+        uint32_t *slot = object_slot_of(graph, &resource->ref);
         if (*slot != 0) {
             return TT_FAIL(err, TT_EINVALID,
                            "the resources %.*s and %.*s are the same object, %.*s: rename one of them",
-                           TT_STR_ARG(graph->parts[*slot - 1].name), TT_STR_ARG(part->name),
-                           TT_STR_ARG(part->ref.name));
+                           TT_STR_ARG(graph->resources[*slot - 1].name), TT_STR_ARG(resource->name),
+                           TT_STR_ARG(resource->ref.name));
         }
         *slot = i + 1;
     }
@@ -101,17 +101,17 @@ int tt_graph_index(struct tt_graph *graph, struct tt_err *err)
 
 /* ---- successors ---- */
 
-struct tt_str tt_part_first_name(const struct tt_part *part)
+struct tt_str tt_stack_resource_base_name(const struct tt_stack_resource *resource)
 {
-    struct tt_str name = tt_json_get_str(part->object, "metadata.name");
-    return name.len > 0 ? name : part->name;
+    struct tt_str name = tt_json_get_str(resource->object, "metadata.name");
+    return name.len > 0 ? name : resource->name;
 }
 
 /* Returns the successor number of `name`: 1 for the base name, 0 if it is not one of the resource's
  * names. */
-static uint64_t number_of(const struct tt_part *part, struct tt_str name)
+static uint64_t number_of(const struct tt_stack_resource *resource, struct tt_str name)
 {
-    struct tt_str first = tt_part_first_name(part);
+    struct tt_str first = tt_stack_resource_base_name(resource);
     uint64_t number = 0;
     if (tt_str_eq(name, first)) {
         return 1;
@@ -122,28 +122,28 @@ static uint64_t number_of(const struct tt_part *part, struct tt_str name)
     return is_later && number > 1 ? number : 0;
 }
 
-struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_part *part,
+struct tt_str tt_graph_successor(const struct tt_graph *graph, const struct tt_stack_resource *resource,
                                  struct tt_arena *arena)
 {
-    struct tt_str first = tt_part_first_name(part);
-    struct tt_object_ref ref = part->ref;
-    uint64_t number = number_of(part, ref.name);
-    const struct tt_part *taken = part;
-    for (uint32_t i = 0; taken != NULL && i <= graph->part_count; i++) { /* at least one name is free */
+    struct tt_str first = tt_stack_resource_base_name(resource);
+    struct tt_object_ref ref = resource->ref;
+    uint64_t number = number_of(resource, ref.name);
+    const struct tt_stack_resource *taken = resource;
+    for (uint32_t i = 0; taken != NULL && i <= graph->resource_count; i++) { /* at least one name is free */
         const char *name =
             tt_arena_printf(arena, "%.*s-%llu", TT_STR_ARG(first), (unsigned long long)++number);
         ref.name = name != NULL ? tt_str_c(name) : TT_STR("");
-        taken = name != NULL ? tt_graph_part_of(graph, &ref) : NULL;
+        taken = name != NULL ? tt_graph_find_object(graph, &ref) : NULL;
     }
     return ref.name;
 }
 
-void tt_graph_place(struct tt_part *part, const struct tt_object_ref *ref, struct tt_str first)
+void tt_graph_bind(struct tt_stack_resource *resource, const struct tt_object_ref *ref, struct tt_str first)
 {
-    struct tt_str own = tt_part_first_name(part);
-    part->ref.name = tt_str_eq(first, own) ? ref->name : own;
-    if (!tt_is_same_object(&part->ref, ref)) {
-        part->ref.name = own; /* the kind or namespace has changed */
+    struct tt_str own = tt_stack_resource_base_name(resource);
+    resource->ref.name = tt_str_eq(first, own) ? ref->name : own;
+    if (!tt_is_same_object(&resource->ref, ref)) {
+        resource->ref.name = own; /* the kind or namespace has changed */
     }
 }
 
@@ -153,9 +153,9 @@ const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str 
     size_t count = tt_kinds_count(graph->kinds);
     for (size_t i = 0; i < count; i++) {
         const struct tt_kind *kind = tt_kinds_at(graph->kinds, i);
-        bool is_called_so =
+        bool matches =
             tt_str_eq_nocase(kind->kind, word) || tt_str_eq_nocase(kind->plural, word);
-        if (is_called_so && !kind->is_other_version) {
+        if (matches && !kind->is_other_version) {
             if (found != NULL) {
                 return NULL;
             }
@@ -167,7 +167,7 @@ const struct tt_kind *tt_graph_kind(const struct tt_graph *graph, struct tt_str 
 
 /* ---- resources ---- */
 
-static const char *refusal_of(const struct tt_kind *kind)
+static const char *rejection_of(const struct tt_kind *kind)
 {
     if (kind == NULL) {
         return "unknown kind";
@@ -181,12 +181,12 @@ static const char *refusal_of(const struct tt_kind *kind)
                : "objects of this kind are not stored";
 }
 
-static void part_issue(struct reader *reader, enum tt_issue_kind kind, const char *field,
+static void resource_issue(struct reader *reader, enum tt_issue_kind kind, const char *field,
                        const char *message, struct tt_str value)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
-    struct tt_field_path item = {.parent = &list, .index = reader->part};
+    struct tt_field_path item = {.parent = &list, .index = reader->index};
     struct tt_field_path here = {.parent = &item, .name = tt_str_c(field)};
     tt_issues_add(reader->issues, kind, tt_field_path_format(&here, reader->issues->arena),
                   "\"%.*s\": %s", TT_STR_ARG(tt_str_head(value, WORD_MAX)), message);
@@ -199,62 +199,62 @@ static bool has_references(struct tt_str text)
 
 /* Sets the resource's object reference. It must be literal, because permissions on the object are
  * checked when the Stack is written. */
-static void place_part(struct reader *reader, struct tt_part *part)
+static void set_object_ref(struct reader *reader, struct tt_stack_resource *resource)
 {
-    struct tt_str name = tt_part_first_name(part);
-    struct tt_str ns = tt_json_get_str(part->object, "metadata.namespace");
+    struct tt_str name = tt_stack_resource_base_name(resource);
+    struct tt_str ns = tt_json_get_str(resource->object, "metadata.namespace");
     if (has_references(name) || has_references(ns)) {
-        part_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata",
+        resource_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata",
                    "name and namespace cannot contain references", name);
     }
-    if (!part->kind->namespaced && ns.len > 0) {
-        part_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata.namespace",
+    if (!resource->kind->namespaced && ns.len > 0) {
+        resource_issue(reader, TT_ISSUE_FORBIDDEN, "object.metadata.namespace",
                    "this kind is cluster-scoped", ns);
     }
-    part->ref = (struct tt_object_ref){part->kind->group, part->kind->plural, TT_STR(""), name};
-    if (part->kind->namespaced) {
-        part->ref.ns = ns.len > 0 ? ns : reader->graph->ns;
+    resource->ref = (struct tt_object_ref){resource->kind->group, resource->kind->plural, TT_STR(""), name};
+    if (resource->kind->namespaced) {
+        resource->ref.ns = ns.len > 0 ? ns : reader->graph->ns;
     }
-    uint32_t *slot = object_slot_of(reader->graph, &part->ref);
+    uint32_t *slot = object_slot_of(reader->graph, &resource->ref);
     if (*slot != 0) {
-        part_issue(reader, TT_ISSUE_DUPLICATE, "object", "another resource is the same object",
-                   part->ref.name);
+        resource_issue(reader, TT_ISSUE_DUPLICATE, "object", "another resource is the same object",
+                   resource->ref.name);
     } else {
-        *slot = reader->part + 1;
+        *slot = reader->index + 1;
     }
 }
 
-static void read_part(struct reader *reader, yyjson_val *val, struct tt_part *part)
+static void read_resource(struct reader *reader, yyjson_val *val, struct tt_stack_resource *resource)
 {
     yyjson_val *object = yyjson_obj_get(val, "object");
     struct tt_str version = tt_json_get_str(object, "apiVersion");
     struct tt_str kind = tt_json_get_str(object, "kind");
-    bool is_as_last = reader->kind != NULL && tt_str_eq(reader->kind->kind, kind) &&
+    bool is_same_kind = reader->kind != NULL && tt_str_eq(reader->kind->kind, kind) &&
                       tt_str_eq(reader->kind->api_version, version);
-    *part = (struct tt_part){
+    *resource = (struct tt_stack_resource){
         .name = tt_json_get_str(val, "name"),
         .object = object,
-        .kind = is_as_last ? reader->kind : tt_kinds_kind(reader->graph->kinds, version, kind),
+        .kind = is_same_kind ? reader->kind : tt_kinds_kind(reader->graph->kinds, version, kind),
         .is_protected = yyjson_is_true(yyjson_obj_get(val, "protect")),
         .is_retained = tt_str_eq_c(tt_json_get_str(val, "deletionPolicy"), "Retain"),
         .may_adopt = yyjson_is_true(yyjson_obj_get(val, "adopt")),
-        .is_made_first = tt_str_eq_c(tt_json_get_str(val, "replacementPolicy"), "CreateFirst")};
-    uint32_t *slot = slot_of(reader->graph, part->name);
-    if (part->name.len == 0 || tt_str_eq_c(part->name, "parameters")) {
-        part_issue(reader, TT_ISSUE_INVALID, "name", "must be a name other than \"parameters\"",
-                   part->name);
+        .creates_first = tt_str_eq_c(tt_json_get_str(val, "replacementPolicy"), "CreateFirst")};
+    uint32_t *slot = slot_of(reader->graph, resource->name);
+    if (resource->name.len == 0 || tt_str_eq_c(resource->name, "parameters")) {
+        resource_issue(reader, TT_ISSUE_INVALID, "name", "must be a name other than \"parameters\"",
+                   resource->name);
     } else if (*slot != 0) {
-        part_issue(reader, TT_ISSUE_DUPLICATE, "name", "another resource has this name",
-                   part->name);
+        resource_issue(reader, TT_ISSUE_DUPLICATE, "name", "another resource has this name",
+                   resource->name);
     } else {
-        *slot = reader->part + 1;
+        *slot = reader->index + 1;
     }
-    const char *refusal = is_as_last ? NULL : refusal_of(part->kind);
-    if (refusal != NULL) {
-        part_issue(reader, TT_ISSUE_NOT_SUPPORTED, "object.kind", refusal, kind);
+    const char *rejection = is_same_kind ? NULL : rejection_of(resource->kind);
+    if (rejection != NULL) {
+        resource_issue(reader, TT_ISSUE_NOT_SUPPORTED, "object.kind", rejection, kind);
     } else {
-        reader->kind = part->kind;
-        place_part(reader, part);
+        reader->kind = resource->kind;
+        set_object_ref(reader, resource);
     }
 }
 
@@ -263,12 +263,12 @@ static void read_part(struct reader *reader, yyjson_val *val, struct tt_part *pa
 static int visit_text(struct tt_str text, const struct tt_field_path *path,
                       const struct tt_reference_visit *visit)
 {
-    struct tt_str piece;
-    enum tt_piece what;
+    struct tt_str segment;
+    enum tt_segment type;
     int r = 0;
-    while (r == 0 && (what = tt_piece_next(&text, &piece)) != TT_PIECE_END) {
-        if (what != TT_PIECE_TEXT) {
-            r = visit->each(visit->ctx, piece, path);
+    while (r == 0 && (type = tt_segment_next(&text, &segment)) != TT_SEGMENT_END) {
+        if (type != TT_SEGMENT_TEXT) {
+            r = visit->each(visit->ctx, segment, path);
         }
     }
     return r;
@@ -313,8 +313,8 @@ int tt_references_each(const struct tt_kind *kind, yyjson_val *object,
 
 static void add_edge(struct reader *reader, uint32_t needed)
 {
-    if (reader->seen[needed] != reader->part + 1) {
-        reader->seen[needed] = reader->part + 1;
+    if (reader->seen[needed] != reader->index + 1) {
+        reader->seen[needed] = reader->index + 1;
         reader->edges[reader->edge_count++] = needed;
     }
 }
@@ -338,26 +338,26 @@ static int found_reference(void *ctx, struct tt_str text, const struct tt_field_
                yyjson_obj_getn(reader->graph->parameters, reference.name.ptr, reference.name.len) ==
                    NULL) {
         issue_at(reader, path, text, "no such parameter in spec.parameters");
-    } else if (reference.kind == TT_REFERENCE_PART) {
-        const struct tt_part *part = tt_graph_part(reader->graph, reference.name);
-        if (part == NULL) {
+    } else if (reference.kind == TT_REFERENCE_RESOURCE) {
+        const struct tt_stack_resource *resource = tt_graph_find(reader->graph, reference.name);
+        if (resource == NULL) {
             issue_at(reader, path, text, "no such resource; write $${ for a literal ${");
         } else {
-            add_edge(reader, (uint32_t)(part - reader->graph->parts));
+            add_edge(reader, (uint32_t)(resource - reader->graph->resources));
         }
     } else {
-        struct tt_part *part = &reader->graph->parts[reader->part];
-        part->refers_beside |= reference.kind == TT_REFERENCE_OBJECT;
-        part->has_parameters |= reference.kind == TT_REFERENCE_PARAMETER;
+        struct tt_stack_resource *resource = &reader->graph->resources[reader->index];
+        resource->has_external_refs |= reference.kind == TT_REFERENCE_OBJECT;
+        resource->has_parameters |= reference.kind == TT_REFERENCE_PARAMETER;
     }
     return 0;
 }
 
-static void read_edges(struct reader *reader, yyjson_val *val, struct tt_part *part)
+static void read_edges(struct reader *reader, yyjson_val *val, struct tt_stack_resource *resource)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path list = {.parent = &spec, .name = TT_STR("resources")};
-    struct tt_field_path item = {.parent = &list, .index = reader->part};
+    struct tt_field_path item = {.parent = &list, .index = reader->index};
     struct tt_field_path object = {.parent = &item, .name = TT_STR("object")};
     struct tt_field_path named = {.parent = &item, .name = TT_STR("dependsOn")};
     struct tt_field_path here = {.parent = &named};
@@ -365,14 +365,14 @@ static void read_edges(struct reader *reader, yyjson_val *val, struct tt_part *p
     yyjson_val *name;
     size_t n;
     reader->edge_count = 0;
-    TT_IGNORE(tt_references_each(part->kind, part->object, &object, &visit)); /* always returns 0 */
+    TT_IGNORE(tt_references_each(resource->kind, resource->object, &object, &visit)); /* always returns 0 */
     yyjson_arr_foreach(yyjson_obj_get(val, "dependsOn"), here.index, n, name)
     {
-        const struct tt_part *needed = tt_graph_part(reader->graph, tt_json_str_of(name));
+        const struct tt_stack_resource *needed = tt_graph_find(reader->graph, tt_json_str_of(name));
         if (needed == NULL) {
             issue_at(reader, &here, tt_json_str_of(name), "no such resource");
         } else {
-            add_edge(reader, (uint32_t)(needed - reader->graph->parts));
+            add_edge(reader, (uint32_t)(needed - reader->graph->resources));
         }
     }
     size_t size = reader->edge_count * sizeof *reader->edges;
@@ -381,26 +381,26 @@ static void read_edges(struct reader *reader, yyjson_val *val, struct tt_part *p
         memcpy(copy, reader->edges, size);
     }
     reader->is_full |= size > 0 && copy == NULL;
-    part->needs = copy;
-    part->need_count = copy != NULL ? reader->edge_count : 0;
+    resource->needs = copy;
+    resource->need_count = copy != NULL ? reader->edge_count : 0;
 }
 
 /* ---- order ---- */
 
 /* Returns an unsorted dependency of an unsorted resource. One always exists. */
-static uint32_t need_left(const struct tt_graph *graph, const uint32_t *left, uint32_t at)
+static uint32_t unsorted_need(const struct tt_graph *graph, const uint32_t *left, uint32_t at)
 {
-    const struct tt_part *part = &graph->parts[at];
+    const struct tt_stack_resource *resource = &graph->resources[at];
     uint32_t i = 0;
-    while (left[part->needs[i]] == 0) {
+    while (left[resource->needs[i]] == 0) {
         i++;
-        TT_ASSERT(i < part->need_count);
+        TT_ASSERT(i < resource->need_count);
     }
-    return part->needs[i];
+    return resource->needs[i];
 }
 
 /* Reports a cycle, found by following unsorted dependencies until a resource repeats. */
-static void tell_cycle(struct reader *reader, const uint32_t *left)
+static void report_cycle(struct reader *reader, const uint32_t *left)
 {
     const struct tt_graph *graph = reader->graph;
     TT_AUTO_BUF struct tt_buf text;
@@ -408,57 +408,57 @@ static void tell_cycle(struct reader *reader, const uint32_t *left)
     while (left[at] == 0) {
         at++;
     }
-    memset(reader->seen, 0, graph->part_count * sizeof *reader->seen);
+    memset(reader->seen, 0, graph->resource_count * sizeof *reader->seen);
     while (reader->seen[at] == 0) {
         reader->seen[at] = 1;
-        at = need_left(graph, left, at);
+        at = unsorted_need(graph, left, at);
     }
     uint32_t first = at;
     tt_buf_init(&text, CYCLE_TEXT_MAX);
     do {
-        uint32_t next = need_left(graph, left, at);
+        uint32_t next = unsorted_need(graph, left, at);
         tt_buf_printf(&text, "%s%.*s depends on %.*s", at != first ? ", " : "",
-                      TT_STR_ARG(graph->parts[at].name), TT_STR_ARG(graph->parts[next].name));
+                      TT_STR_ARG(graph->resources[at].name), TT_STR_ARG(graph->resources[next].name));
         at = next;
     } while (at != first && ++shown < CYCLE_SHOWN_MAX);
-    reader->part = first;
-    part_issue(reader, TT_ISSUE_INVALID, "object", text.ptr, graph->parts[first].name);
+    reader->index = first;
+    resource_issue(reader, TT_ISSUE_INVALID, "object", text.ptr, graph->resources[first].name);
 }
 
 /* The reversed graph. The dependents of resource i are back[first[i]] up to, but excluding,
  * back[first[i + 1]]. */
-struct turned {
+struct reversed {
     uint32_t *first; /* resource_count + 1 offsets */
     uint32_t *back;  /* dependents */
     uint32_t *left;  /* unsorted dependencies per resource */
     uint32_t *order; /* the sorted resources */
 };
 
-static bool turn(const struct tt_graph *graph, struct turned *ret)
+static bool reverse_edges(const struct tt_graph *graph, struct reversed *ret)
 {
-    uint32_t count = graph->part_count, edges = 0;
+    uint32_t count = graph->resource_count, edges = 0;
     for (uint32_t i = 0; i < count; i++) {
-        edges += graph->parts[i].need_count;
+        edges += graph->resources[i].need_count;
     }
     uint32_t *all = tt_arena_alloc(graph->arena, (3 * (size_t)count + 2 + edges) * sizeof *all);
     if (all == NULL) {
         return false;
     }
     memset(all, 0, (3 * (size_t)count + 2 + edges) * sizeof *all);
-    *ret = (struct turned){all, all + count + 2, all + count + 2 + edges,
+    *ret = (struct reversed){all, all + count + 2, all + count + 2 + edges,
                            all + 2 * (size_t)count + 2 + edges};
     for (uint32_t i = 0; i < count; i++) {
-        ret->left[i] = graph->parts[i].need_count;
-        for (uint32_t n = 0; n < graph->parts[i].need_count; n++) {
-            ret->first[graph->parts[i].needs[n] + 2]++;
+        ret->left[i] = graph->resources[i].need_count;
+        for (uint32_t n = 0; n < graph->resources[i].need_count; n++) {
+            ret->first[graph->resources[i].needs[n] + 2]++;
         }
     }
     for (uint32_t i = 2; i < count + 2; i++) {
         ret->first[i] += ret->first[i - 1];
     }
     for (uint32_t i = 0; i < count; i++) { /* advances first[i + 1] to the start of i + 1 */
-        for (uint32_t n = 0; n < graph->parts[i].need_count; n++) {
-            ret->back[ret->first[graph->parts[i].needs[n] + 1]++] = i;
+        for (uint32_t n = 0; n < graph->resources[i].need_count; n++) {
+            ret->back[ret->first[graph->resources[i].needs[n] + 1]++] = i;
         }
     }
     return true;
@@ -467,52 +467,52 @@ static bool turn(const struct tt_graph *graph, struct turned *ret)
 static void find_order(struct reader *reader)
 {
     struct tt_graph *graph = reader->graph;
-    struct turned turned;
+    struct reversed reversed;
     uint32_t done = 0, taken = 0;
-    if (!turn(graph, &turned)) {
+    if (!reverse_edges(graph, &reversed)) {
         reader->is_full = true;
         return;
     }
-    for (uint32_t i = 0; i < graph->part_count; i++) {
-        if (turned.left[i] == 0) {
-            turned.order[done++] = i;
+    for (uint32_t i = 0; i < graph->resource_count; i++) {
+        if (reversed.left[i] == 0) {
+            reversed.order[done++] = i;
         }
     }
     for (; taken < done; taken++) {
-        uint32_t at = turned.order[taken];
-        for (uint32_t n = turned.first[at]; n < turned.first[at + 1]; n++) {
-            if (--turned.left[turned.back[n]] == 0) {
-                turned.order[done++] = turned.back[n];
+        uint32_t at = reversed.order[taken];
+        for (uint32_t n = reversed.first[at]; n < reversed.first[at + 1]; n++) {
+            if (--reversed.left[reversed.back[n]] == 0) {
+                reversed.order[done++] = reversed.back[n];
             }
         }
     }
-    graph->order = turned.order;
-    if (done < graph->part_count) {
-        tell_cycle(reader, turned.left);
+    graph->order = reversed.order;
+    if (done < graph->resource_count) {
+        report_cycle(reader, reversed.left);
     }
 }
 
 /* ---- the whole graph ---- */
 
-static bool make_room(struct reader *reader, uint32_t count)
+static bool alloc_graph(struct reader *reader, uint32_t count)
 {
     struct tt_graph *graph = reader->graph;
     uint32_t slots = 2;
     while (slots < 2 * count) {
         slots *= 2;
     }
-    graph->part_count = count;
+    graph->resource_count = count;
     graph->slot_mask = slots - 1;
     graph->slots = tt_arena_alloc(graph->arena, 2 * slots * sizeof *graph->slots);
-    graph->parts = tt_arena_alloc(graph->arena, (count + 1) * sizeof *graph->parts);
+    graph->resources = tt_arena_alloc(graph->arena, (count + 1) * sizeof *graph->resources);
     reader->edges = tt_arena_alloc(graph->arena, (count + 1) * sizeof *reader->edges);
     reader->seen = tt_arena_alloc(graph->arena, (count + 1) * sizeof *reader->seen);
-    if (!graph->slots || !graph->parts || !reader->edges || !reader->seen) {
+    if (!graph->slots || !graph->resources || !reader->edges || !reader->seen) {
         return false;
     }
     graph->object_slots = graph->slots + slots;
     memset(graph->slots, 0, 2 * slots * sizeof *graph->slots);
-    memset(graph->parts, 0, (count + 1) * sizeof *graph->parts);
+    memset(graph->resources, 0, (count + 1) * sizeof *graph->resources);
     memset(reader->seen, 0, (count + 1) * sizeof *reader->seen);
     return true;
 }
@@ -529,26 +529,26 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
                              .ns = source->ns};
     struct reader reader = {.graph = &graph, .issues = issues};
     size_t count = yyjson_arr_size(list), i, n;
-    if (count > TT_STACK_PARTS_MAX) {
+    if (count > TT_STACK_RESOURCES_MAX) {
         return TT_FAIL(err, TT_EINVALID, "spec.resources: has %zu items, at most %d are allowed", count,
-                       TT_STACK_PARTS_MAX);
+                       TT_STACK_RESOURCES_MAX);
     }
-    if (!make_room(&reader, (uint32_t)count)) {
+    if (!alloc_graph(&reader, (uint32_t)count)) {
         return TT_TOO_LARGE(err, "the stack");
     }
     yyjson_arr_foreach(list, i, n, val)
     {
-        reader.part = (uint32_t)i;
-        read_part(&reader, val, &graph.parts[i]);
+        reader.index = (uint32_t)i;
+        read_resource(&reader, val, &graph.resources[i]);
     }
-    if (source->is_places_only) {
+    if (source->is_refs_only) {
         *ret_graph = graph;
         return tt_issues_fail(issues, err);
     }
     yyjson_arr_foreach(list, i, n, val)
     {
-        reader.part = (uint32_t)i;
-        read_edges(&reader, val, &graph.parts[i]);
+        reader.index = (uint32_t)i;
+        read_edges(&reader, val, &graph.resources[i]);
     }
     if (tt_issues_total(issues) == 0) {
         find_order(&reader);

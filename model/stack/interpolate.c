@@ -17,7 +17,7 @@ struct source {
     struct tt_str path;         /* within the object or parameter */
 };
 /* The field that receives a value. */
-struct place {
+struct target {
     const struct tt_kind *kind;       /* of the object; may be NULL */
     const struct tt_type *type;       /* NULL: any type */
     const struct tt_field_path *path; /* for messages */
@@ -77,11 +77,11 @@ static const char *type_name(const struct tt_type *type)
 
 /* ---- resolving references ---- */
 
-static void issue(struct tt_fill *fill, const struct place *place, struct tt_str reference,
+static void issue(struct tt_interpolate *interp, const struct target *target, struct tt_str reference,
                   const char *message, const char *more)
 {
-    tt_issues_add(fill->issues, TT_ISSUE_INVALID,
-                  tt_field_path_format(place->path, fill->issues->arena), "${%.*s}: %s%s",
+    tt_issues_add(interp->issues, TT_ISSUE_INVALID,
+                  tt_field_path_format(target->path, interp->issues->arena), "${%.*s}: %s%s",
                   TT_STR_ARG(tt_str_head(reference, SHOWN_MAX)), message, more);
 }
 
@@ -99,11 +99,11 @@ static bool source_of(const struct tt_graph *graph, struct tt_str text, struct s
             yyjson_obj_getn(graph->parameters, reference.name.ptr, reference.name.len);
         return ret_source->value != NULL;
     }
-    if (reference.kind == TT_REFERENCE_PART) {
-        const struct tt_part *part = tt_graph_part(graph, reference.name);
-        ret_source->kind = part != NULL ? part->kind : NULL;
-        ret_source->ref = part != NULL ? part->ref : ret_source->ref;
-        return part != NULL;
+    if (reference.kind == TT_REFERENCE_RESOURCE) {
+        const struct tt_stack_resource *resource = tt_graph_find(graph, reference.name);
+        ret_source->kind = resource != NULL ? resource->kind : NULL;
+        ret_source->ref = resource != NULL ? resource->ref : ret_source->ref;
+        return resource != NULL;
     }
     const struct tt_kind *kind = tt_graph_kind(graph, reference.type);
     ret_source->kind = kind;
@@ -135,20 +135,20 @@ static struct tt_str current_path(const struct source *source, struct tt_buf *bu
     return tt_buf_ok(buf) ? tt_buf_view(buf) : source->path;
 }
 
-static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_value,
+static int resolve(struct tt_interpolate *interp, struct tt_str text, yyjson_val **ret_value,
                    struct tt_err *err)
 {
     struct source source;
     yyjson_val *root = NULL;
     int r = TT_OK;
-    if (!source_of(fill->graph, text, &source)) {
+    if (!source_of(interp->graph, text, &source)) {
         return TT_FAIL(err, TT_EINVALID, "${%.*s} cannot be resolved",
                        TT_STR_ARG(tt_str_head(text, SHOWN_MAX)));
     }
     if (source.kind == NULL) {
         root = source.value;
     } else {
-        r = fill->find(fill->ctx, &source.ref, &root, err);
+        r = interp->find(interp->ctx, &source.ref, &root, err);
     }
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, TT_JSON_SIZE_MAX);
@@ -162,7 +162,7 @@ static int look_up(struct tt_fill *fill, struct tt_str text, yyjson_val **ret_va
 
 /* Reports whether a path below metadata includes the last-applied annotation, which contains the
  * whole object. */
-static bool includes_wish(struct tt_str path)
+static bool includes_last_applied(struct tt_str path)
 {
     struct tt_str member, annotation;
     if (!tt_path_next(&path, &member)) {
@@ -175,20 +175,20 @@ static bool includes_wish(struct tt_str path)
 /* Returns why the reference could leak a secret, or NULL. Secret data may only go into Secrets. A
  * Stack may contain Secrets, so only its metadata and status can be referenced. Other kinds that
  * are encrypted at rest may contain either, and are treated like Secrets. */
-static const char *leak_of(const struct source *source, const struct place *place)
+static const char *leak_of(const struct source *source, const struct target *target)
 {
     struct tt_str path = source->path, first = TT_STR("");
     bool is_named = tt_path_next(&path, &first);
     bool is_metadata = is_named && tt_str_eq_c(first, "metadata");
-    if (source->kind == NULL || (is_metadata && !includes_wish(path))) {
+    if (source->kind == NULL || (is_metadata && !includes_last_applied(path))) {
         return NULL;
     }
     if (tt_kind_is_stack(source->kind)) {
         return is_named && tt_str_eq_c(first, "status") ? NULL
                                                         : "only the status of a Stack can be referenced";
     }
-    if (!tt_kind_behaviour(source->kind)->is_sealed ||
-        (place->kind != NULL && tt_kind_holds_secrets(place->kind))) {
+    if (!tt_kind_strategy(source->kind)->is_encrypted ||
+        (target->kind != NULL && tt_kind_holds_secrets(target->kind))) {
         return NULL;
     }
     return tt_kind_holds_secrets(source->kind)
@@ -196,7 +196,7 @@ static const char *leak_of(const struct source *source, const struct place *plac
                : "this kind may contain Secrets, so it can only be used in a Secret";
 }
 
-static int found_open(void *ctx, struct tt_str reference, const struct tt_field_path *path)
+static int stop_visit(void *ctx, struct tt_str reference, const struct tt_field_path *path)
 {
     (void)ctx;
     (void)reference;
@@ -205,46 +205,46 @@ static int found_open(void *ctx, struct tt_str reference, const struct tt_field_
 }
 
 /* Reports whether a nested Stack's parameter itself contains a reference. */
-static bool is_open(yyjson_val *parameter)
+static bool has_reference(yyjson_val *parameter)
 {
-    const struct tt_reference_visit visit = {found_open, NULL};
+    const struct tt_reference_visit visit = {stop_visit, NULL};
     return tt_references_each(NULL, parameter, NULL, &visit) != 0;
 }
 
 /* Validates a reference and returns its type, or NULL if it may have any type or an issue was
  * added. */
-static const struct tt_type *check_reference(struct tt_fill *fill, struct tt_str text,
-                                             const struct place *place)
+static const struct tt_type *check_reference(struct tt_interpolate *interp, struct tt_str text,
+                                             const struct target *target)
 {
     struct source source;
-    if (!source_of(fill->graph, text, &source)) {
-        issue(fill, place, text, "cannot be resolved", "");
-        fill->unknown_count++;
+    if (!source_of(interp->graph, text, &source)) {
+        issue(interp, target, text, "cannot be resolved", "");
+        interp->unknown_count++;
         return NULL;
     }
-    const char *leak = leak_of(&source, place);
+    const char *leak = leak_of(&source, target);
     if (leak != NULL) {
-        issue(fill, place, text, leak, "");
+        issue(interp, target, text, leak, "");
     }
-    if (place->kind != NULL && tt_str_eq_c(place->kind->group, "rbac.authorization.k8s.io")) {
-        issue(fill, place, text, "RBAC objects cannot contain references, because their permissions must be checked", "");
+    if (target->kind != NULL && tt_str_eq_c(target->kind->group, "rbac.authorization.k8s.io")) {
+        issue(interp, target, text, "RBAC objects cannot contain references, because their permissions must be checked", "");
     }
     if (source.kind == NULL) {
-        fill->unknown_count += is_open(source.value);
+        interp->unknown_count += has_reference(source.value);
         return NULL;
     }
-    fill->unknown_count++;
+    interp->unknown_count++;
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, TT_JSON_SIZE_MAX);
     const struct tt_type *type = tt_path_type(source.kind->type, current_path(&source, &path));
     if (type == NULL) {
-        issue(fill, place, text, "no such field in a ",
-              tt_arena_printf(fill->issues->arena, "%.*s", TT_STR_ARG(source.kind->kind)));
+        issue(interp, target, text, "no such field in a ",
+              tt_arena_printf(interp->issues->arena, "%.*s", TT_STR_ARG(source.kind->kind)));
     }
     return type;
 }
 
-static yyjson_mut_val *sample(yyjson_mut_doc *doc, const struct tt_type *type)
+static yyjson_mut_val *placeholder(yyjson_mut_doc *doc, const struct tt_type *type)
 {
     switch (type != NULL ? type->kind : TT_TYPE_ANY) {
     case TT_TYPE_INT32:
@@ -277,41 +277,41 @@ static yyjson_mut_val *sample(yyjson_mut_doc *doc, const struct tt_type *type)
 
 /* Validates the references in a string. Returns false if its value depends only on known
  * parameters. */
-static bool check_text(struct tt_fill *fill, struct tt_str text, const struct place *place)
+static bool check_text(struct tt_interpolate *interp, struct tt_str text, const struct target *target)
 {
-    size_t before = fill->unknown_count;
-    struct tt_str piece, whole;
-    enum tt_piece what;
+    size_t before = interp->unknown_count;
+    struct tt_str segment, whole;
+    enum tt_segment segment_type;
     bool is_whole = tt_is_reference(text, &whole);
-    while ((what = tt_piece_next(&text, &piece)) != TT_PIECE_END) {
+    while ((segment_type = tt_segment_next(&text, &segment)) != TT_SEGMENT_END) {
         const struct tt_type *type =
-            what == TT_PIECE_TEXT ? NULL : check_reference(fill, piece, place);
+            segment_type == TT_SEGMENT_TEXT ? NULL : check_reference(interp, segment, target);
         if (is_any(type)) {
             continue;
         }
-        if (is_whole && !fits(type, place->type)) {
-            issue(fill, place, piece, type_name(type),
-                  tt_arena_printf(fill->issues->arena, ", but the field requires %s",
-                                  type_name(place->type)));
+        if (is_whole && !fits(type, target->type)) {
+            issue(interp, target, segment, type_name(type),
+                  tt_arena_printf(interp->issues->arena, ", but the field requires %s",
+                                  type_name(target->type)));
         } else if (!is_whole && !is_scalar(type)) {
-            issue(fill, place, piece, type_name(type), " cannot be used inside a string");
+            issue(interp, target, segment, type_name(type), " cannot be used inside a string");
         }
     }
-    return fill->unknown_count > before;
+    return interp->unknown_count > before;
 }
 
 /* ---- values ---- */
 
-static yyjson_mut_val *unknown(struct tt_fill *fill, struct tt_str text)
+static yyjson_mut_val *unknown(struct tt_interpolate *interp, struct tt_str text)
 {
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TEXT_SIZE_MAX);
     tt_buf_c(&buf, TT_UNKNOWN);
     tt_buf_str(&buf, text);
-    if (fill->unknown_count++ == 0) {
-        fill->unknown = text;
+    if (interp->unknown_count++ == 0) {
+        interp->unknown = text;
     }
-    return tt_buf_ok(&buf) ? yyjson_mut_strncpy(fill->doc, buf.ptr, buf.len) : NULL;
+    return tt_buf_ok(&buf) ? yyjson_mut_strncpy(interp->doc, buf.ptr, buf.len) : NULL;
 }
 
 static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference,
@@ -329,69 +329,69 @@ static int append(struct tt_buf *buf, yyjson_val *value, struct tt_str reference
     return TT_OK;
 }
 
-static int fill_whole(struct tt_fill *fill, struct tt_str reference, const struct place *place,
+static int interpolate_whole(struct tt_interpolate *interp, struct tt_str reference, const struct target *target,
                       yyjson_mut_val **ret_val, struct tt_err *err)
 {
     yyjson_val *value = NULL;
-    int r = look_up(fill, reference, &value, err);
+    int r = resolve(interp, reference, &value, err);
     if (r != TT_OK) {
         return r;
     }
     if (value == NULL) {
-        *ret_val = unknown(fill, reference);
-    } else if (place->type != NULL && place->type->kind == TT_TYPE_STRING &&
+        *ret_val = unknown(interp, reference);
+    } else if (target->type != NULL && target->type->kind == TT_TYPE_STRING &&
                !yyjson_is_str(value) && !yyjson_is_ctn(value)) {
         TT_AUTO_BUF struct tt_buf buf;
         tt_buf_init(&buf, TEXT_SIZE_MAX);
         tt_json_write(&buf, value);
-        *ret_val = yyjson_mut_strncpy(fill->doc, buf.ptr, buf.len);
+        *ret_val = yyjson_mut_strncpy(interp->doc, buf.ptr, buf.len);
     } else {
-        *ret_val = yyjson_val_mut_copy(fill->doc, value);
+        *ret_val = yyjson_val_mut_copy(interp->doc, value);
     }
     return TT_OK;
 }
 
-static int fill_pieces(struct tt_fill *fill, struct tt_str text, yyjson_mut_val **ret_val,
+static int interpolate_segments(struct tt_interpolate *interp, struct tt_str text, yyjson_mut_val **ret_val,
                        struct tt_err *err)
 {
-    struct tt_str rest = text, piece;
-    enum tt_piece what;
+    struct tt_str rest = text, segment;
+    enum tt_segment segment_type;
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TEXT_SIZE_MAX);
-    while ((what = tt_piece_next(&rest, &piece)) != TT_PIECE_END) {
+    while ((segment_type = tt_segment_next(&rest, &segment)) != TT_SEGMENT_END) {
         yyjson_val *value = NULL;
-        int r = what == TT_PIECE_TEXT ? TT_OK : look_up(fill, piece, &value, err);
-        if (r == TT_OK && what == TT_PIECE_TEXT) {
-            tt_buf_str(&buf, piece);
+        int r = segment_type == TT_SEGMENT_TEXT ? TT_OK : resolve(interp, segment, &value, err);
+        if (r == TT_OK && segment_type == TT_SEGMENT_TEXT) {
+            tt_buf_str(&buf, segment);
         } else if (r == TT_OK && value == NULL) {
-            *ret_val = unknown(fill, text);
+            *ret_val = unknown(interp, text);
             return TT_OK;
         } else if (r == TT_OK) {
-            r = append(&buf, value, piece, err);
+            r = append(&buf, value, segment, err);
         }
         if (r != TT_OK) {
             return r;
         }
     }
     *ret_val =
-        tt_buf_ok(&buf) ? yyjson_mut_strncpy(fill->doc, buf.len > 0 ? buf.ptr : "", buf.len) : NULL;
+        tt_buf_ok(&buf) ? yyjson_mut_strncpy(interp->doc, buf.len > 0 ? buf.ptr : "", buf.len) : NULL;
     return TT_OK;
 }
 
-static int fill_text(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+static int interpolate_string(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
                      yyjson_mut_val **ret_val, struct tt_err *err)
 {
     struct tt_str text = tt_json_str_of(val), reference;
-    if (fill->is_literal || tt_str_find_str(text, TT_STR("${")) < 0) {
-        *ret_val = yyjson_val_mut_copy(fill->doc, val);
+    if (interp->is_literal || tt_str_find_str(text, TT_STR("${")) < 0) {
+        *ret_val = yyjson_val_mut_copy(interp->doc, val);
         return TT_OK;
     }
-    if (fill->issues != NULL && check_text(fill, text, place)) {
-        *ret_val = sample(fill->doc, place->type);
+    if (interp->issues != NULL && check_text(interp, text, target)) {
+        *ret_val = placeholder(interp->doc, target->type);
         return TT_OK;
     }
-    return tt_is_reference(text, &reference) ? fill_whole(fill, reference, place, ret_val, err)
-                                             : fill_pieces(fill, text, ret_val, err);
+    return tt_is_reference(text, &reference) ? interpolate_whole(interp, reference, target, ret_val, err)
+                                             : interpolate_segments(interp, text, ret_val, err);
 }
 
 static const struct tt_type *type_of_member(const struct tt_type *type, struct tt_str name)
@@ -403,24 +403,24 @@ static const struct tt_type *type_of_member(const struct tt_type *type, struct t
     return field != NULL ? field->type : NULL;
 }
 
-static int fill_value(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
                       yyjson_mut_val **ret_val, struct tt_err *err);
 
-static int fill_object(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+static int interpolate_object(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
                        yyjson_mut_val *object, struct tt_err *err)
 {
     yyjson_val *key, *item;
     size_t i, n;
     yyjson_obj_foreach(val, i, n, key, item)
     {
-        struct tt_field_path here = {.parent = place->path, .name = tt_json_str_of(key)};
-        struct place below = {place->kind, type_of_member(place->type, here.name), &here};
+        struct tt_field_path here = {.parent = target->path, .name = tt_json_str_of(key)};
+        struct target below = {target->kind, type_of_member(target->type, here.name), &here};
         yyjson_mut_val *value = NULL;
-        int r = fill_value(fill, item, &below, &value, err);
+        int r = interpolate_value(interp, item, &below, &value, err);
         if (r != TT_OK) {
             return r;
         }
-        yyjson_mut_val *name = yyjson_val_mut_copy(fill->doc, key);
+        yyjson_mut_val *name = yyjson_val_mut_copy(interp->doc, key);
         if (value == NULL || name == NULL || !yyjson_mut_obj_add(object, name, value)) {
             return TT_TOO_LARGE(err, "the object");
         }
@@ -428,18 +428,18 @@ static int fill_object(struct tt_fill *fill, yyjson_val *val, const struct place
     return TT_OK;
 }
 
-static int fill_array(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+static int interpolate_array(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
                       yyjson_mut_val *array, struct tt_err *err)
 {
-    struct tt_field_path here = {.parent = place->path};
-    bool is_list = place->type != NULL && place->type->kind == TT_TYPE_LIST;
-    const struct place below = {place->kind, is_list ? place->type->item : NULL, &here};
+    struct tt_field_path here = {.parent = target->path};
+    bool is_list = target->type != NULL && target->type->kind == TT_TYPE_LIST;
+    const struct target below = {target->kind, is_list ? target->type->item : NULL, &here};
     yyjson_val *item;
     size_t n;
     yyjson_arr_foreach(val, here.index, n, item)
     {
         yyjson_mut_val *value = NULL;
-        int r = fill_value(fill, item, &below, &value, err);
+        int r = interpolate_value(interp, item, &below, &value, err);
         if (r != TT_OK) {
             return r;
         }
@@ -450,67 +450,67 @@ static int fill_array(struct tt_fill *fill, yyjson_val *val, const struct place 
     return TT_OK;
 }
 
-static int fill_value(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+static int interpolate_value(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
                       yyjson_mut_val **ret_val, struct tt_err *err)
 {
     int r = TT_OK;
     if (yyjson_is_str(val)) {
-        r = fill_text(fill, val, place, ret_val, err);
+        r = interpolate_string(interp, val, target, ret_val, err);
     } else if (yyjson_is_obj(val)) {
-        *ret_val = yyjson_mut_obj(fill->doc);
-        r = *ret_val != NULL ? fill_object(fill, val, place, *ret_val, err) : TT_OK;
+        *ret_val = yyjson_mut_obj(interp->doc);
+        r = *ret_val != NULL ? interpolate_object(interp, val, target, *ret_val, err) : TT_OK;
     } else if (yyjson_is_arr(val)) {
-        *ret_val = yyjson_mut_arr(fill->doc);
-        r = *ret_val != NULL ? fill_array(fill, val, place, *ret_val, err) : TT_OK;
+        *ret_val = yyjson_mut_arr(interp->doc);
+        r = *ret_val != NULL ? interpolate_array(interp, val, target, *ret_val, err) : TT_OK;
     } else {
-        *ret_val = yyjson_val_mut_copy(fill->doc, val);
+        *ret_val = yyjson_val_mut_copy(interp->doc, val);
     }
     return r == TT_OK && *ret_val == NULL ? TT_TOO_LARGE(err, "the object") : r;
 }
 
 /* Interpolates only a nested Stack's metadata and parameters; that Stack resolves its other
  * references itself. */
-static int fill_stack(struct tt_fill *fill, yyjson_val *val, const struct place *place,
+static int interpolate_stack(struct tt_interpolate *interp, yyjson_val *val, const struct target *target,
                       yyjson_mut_val **ret_val, struct tt_err *err)
 {
     static const char *const given[] = {"metadata", "spec.parameters"};
-    struct tt_field_path spec = {.parent = place->path, .name = TT_STR("spec")};
-    const struct tt_field_path paths[] = {{.parent = place->path, .name = TT_STR("metadata")},
+    struct tt_field_path spec = {.parent = target->path, .name = TT_STR("spec")};
+    const struct tt_field_path paths[] = {{.parent = target->path, .name = TT_STR("metadata")},
                                           {.parent = &spec, .name = TT_STR("parameters")}};
-    *ret_val = yyjson_val_mut_copy(fill->doc, val);
+    *ret_val = yyjson_val_mut_copy(interp->doc, val);
     for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
-        yyjson_val *part = tt_json_get(val, given[i]);
-        const struct place below = {place->kind, NULL, &paths[i]};
+        yyjson_val *input = tt_json_get(val, given[i]);
+        const struct target below = {target->kind, NULL, &paths[i]};
         yyjson_mut_val *value = NULL;
-        int r = part != NULL ? fill_value(fill, part, &below, &value, err) : TT_OK;
+        int r = input != NULL ? interpolate_value(interp, input, &below, &value, err) : TT_OK;
         if (r != TT_OK) {
             return r;
         }
         if (*ret_val == NULL ||
-            (part != NULL && !tt_json_set(fill->doc, *ret_val, given[i], value))) {
+            (input != NULL && !tt_json_set(interp->doc, *ret_val, given[i], value))) {
             return TT_TOO_LARGE(err, "the object");
         }
     }
     return TT_OK;
 }
 
-int tt_fill_part(struct tt_fill *fill, const struct tt_part *part, const struct tt_field_path *path,
+int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource, const struct tt_field_path *path,
                  yyjson_mut_val **ret_object, struct tt_err *err)
 {
-    int r = tt_fill(fill, part->kind, part->object, path, ret_object, err);
+    int r = tt_interpolate(interp, resource->kind, resource->object, path, ret_object, err);
     if (r != TT_OK) {
         return r;
     }
-    bool ok = tt_json_set_str(fill->doc, *ret_object, "metadata.name", part->ref.name) &&
-              (part->ref.ns.len == 0 ||
-               tt_json_set_str(fill->doc, *ret_object, "metadata.namespace", part->ref.ns));
+    bool ok = tt_json_set_str(interp->doc, *ret_object, "metadata.name", resource->ref.name) &&
+              (resource->ref.ns.len == 0 ||
+               tt_json_set_str(interp->doc, *ret_object, "metadata.namespace", resource->ref.ns));
     return ok ? TT_OK : TT_TOO_LARGE(err, "the object");
 }
 
-int tt_fill(struct tt_fill *fill, const struct tt_kind *kind, yyjson_val *val,
+int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
             const struct tt_field_path *path, yyjson_mut_val **ret_val, struct tt_err *err)
 {
-    const struct place place = {kind, kind != NULL ? kind->type : NULL, path};
-    return kind != NULL && tt_kind_is_stack(kind) ? fill_stack(fill, val, &place, ret_val, err)
-                                                  : fill_value(fill, val, &place, ret_val, err);
+    const struct target target = {kind, kind != NULL ? kind->type : NULL, path};
+    return kind != NULL && tt_kind_is_stack(kind) ? interpolate_stack(interp, val, &target, ret_val, err)
+                                                  : interpolate_value(interp, val, &target, ret_val, err);
 }

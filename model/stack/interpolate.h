@@ -15,7 +15,7 @@
 
 #define TT_UNKNOWN "\x01" /* prefix of an unknown value; invalid in names */
 
-struct tt_fill {
+struct tt_interpolate {
     const struct tt_graph *graph; /* borrowed */
     yyjson_mut_doc *doc;          /* borrowed; receives the result */
     bool is_literal;              /* disables interpolation */
@@ -30,11 +30,11 @@ struct tt_fill {
     struct tt_issues *issues;
 };
 /* Interpolates `val`, which is an object of `kind`, or any value if `kind` is NULL. */
-int tt_fill(struct tt_fill *fill, const struct tt_kind *kind, yyjson_val *val,
+int tt_interpolate(struct tt_interpolate *interp, const struct tt_kind *kind, yyjson_val *val,
             const struct tt_field_path *path, yyjson_mut_val **ret_val,
             struct tt_err *err) TT_MUST_USE;
 /* Interpolates a resource's object and sets its name and namespace. */
-int tt_fill_part(struct tt_fill *fill, const struct tt_part *part, const struct tt_field_path *path,
+int tt_interpolate_resource(struct tt_interpolate *interp, const struct tt_stack_resource *resource, const struct tt_field_path *path,
                  yyjson_mut_val **ret_object, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -5,28 +5,28 @@
 enum { ROW_CHUNK = 4 << 10, ROW_MAX = 64 << 20 };
 
 static bool read_row(struct tt_arena *arena, const struct tt_item *item, size_t prefix_size,
-                     struct tt_holding *ret_holding)
+                     struct tt_inventory_entry *ret_entry)
 {
     yyjson_doc *doc = NULL;
     if (tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
         return false;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
-    ret_holding->name = tt_str_skip(item->key, prefix_size);
-    ret_holding->id = tt_str_skip(item->key, sizeof "t/" TT_STACK_TABLE "/" - 1);
-    ret_holding->kind = tt_json_get_str(root, "kind");
-    ret_holding->ref =
+    ret_entry->name = tt_str_skip(item->key, prefix_size);
+    ret_entry->id = tt_str_skip(item->key, sizeof "t/" TT_STACK_TABLE "/" - 1);
+    ret_entry->kind = tt_json_get_str(root, "kind");
+    ret_entry->ref =
         (struct tt_object_ref){tt_json_get_str(root, "group"), tt_json_get_str(root, "resource"),
                                tt_json_get_str(root, "namespace"), tt_json_get_str(root, "name")};
     struct tt_str first = tt_json_get_str(root, "first");
-    ret_holding->first = first.len > 0 ? first : ret_holding->ref.name;
-    ret_holding->needs = yyjson_obj_get(root, "needs");
-    ret_holding->is_retained = yyjson_is_true(yyjson_obj_get(root, "retain"));
-    ret_holding->past =
-        (yyjson_is_true(yyjson_obj_get(root, "adopted")) ? TT_HOLDING_ADOPTED : 0) |
-        (yyjson_is_true(yyjson_obj_get(root, "replaced")) ? TT_HOLDING_REPLACED : 0);
-    ret_holding->is_protected = yyjson_is_true(yyjson_obj_get(root, "protect"));
-    ret_holding->item = item;
+    ret_entry->base_name = first.len > 0 ? first : ret_entry->ref.name;
+    ret_entry->needs = yyjson_obj_get(root, "needs");
+    ret_entry->is_retained = yyjson_is_true(yyjson_obj_get(root, "retain"));
+    ret_entry->flags =
+        (yyjson_is_true(yyjson_obj_get(root, "adopted")) ? TT_INVENTORY_ADOPTED : 0) |
+        (yyjson_is_true(yyjson_obj_get(root, "replaced")) ? TT_INVENTORY_REPLACED : 0);
+    ret_entry->is_protected = yyjson_is_true(yyjson_obj_get(root, "protect"));
+    ret_entry->item = item;
     return true;
 }
 
@@ -49,17 +49,17 @@ struct rows {
 static bool is_listed(const struct rows *rows, const struct tt_item *item)
 {
     const struct tt_listed *listed = rows->listed;
-    struct tt_holding holding;
-    const struct tt_part *part =
+    struct tt_inventory_entry entry;
+    const struct tt_stack_resource *resource =
         item->mod_revision <= listed->settled_at
-            ? tt_graph_part(listed->graph, tt_str_skip(item->key, rows->from.len))
+            ? tt_graph_find(listed->graph, tt_str_skip(item->key, rows->from.len))
             : NULL;
-    if (part != NULL && !listed->is_edited[part - listed->graph->parts]) {
+    if (resource != NULL && !listed->is_edited[resource - listed->graph->resources]) {
         return true;
     }
     tt_arena_reset(rows->scratch);
-    return read_row(rows->scratch, item, rows->from.len, &holding) &&
-           tt_graph_part_of(listed->graph, &holding.ref) != NULL;
+    return read_row(rows->scratch, item, rows->from.len, &entry) &&
+           tt_graph_find_object(listed->graph, &entry.ref) != NULL;
 }
 
 /* Returns the next matching row, or NULL. */
@@ -120,9 +120,9 @@ int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
     return read_rows(&rows, arena, ret_inventory, err);
 }
 
-int tt_holding_get(const struct tt_version *version, struct tt_arena *arena,
+int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,
                    const struct tt_stack_id *stack, struct tt_str name,
-                   struct tt_holding *ret_holding, struct tt_err *err)
+                   struct tt_inventory_entry *ret_entry, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
@@ -131,65 +131,65 @@ int tt_holding_get(const struct tt_version *version, struct tt_arena *arena,
     tt_buf_str(&key, name);
     const struct tt_item *item =
         tt_buf_ok(&key) ? tt_version_get(version, tt_buf_view(&key)) : NULL;
-    *ret_holding = (struct tt_holding){0};
-    return item == NULL || read_row(arena, item, prefix_size, ret_holding)
+    *ret_entry = (struct tt_inventory_entry){0};
+    return item == NULL || read_row(arena, item, prefix_size, ret_entry)
                ? TT_OK
                : TT_FAIL(err, TT_ECORRUPT, "cannot read the inventory row %.*s", TT_STR_ARG(item->key));
 }
 
-int tt_inventory_place(const struct tt_version *version, struct tt_arena *arena,
+int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
                        const struct tt_stack_id *stack, struct tt_graph *graph, struct tt_err *err)
 {
     bool is_any = false;
-    for (uint32_t i = 0; i < graph->part_count; i++) {
-        struct tt_part *part = &graph->parts[i];
-        struct tt_holding holding;
-        if (!part->is_made_first && !part->is_protected) {
+    for (uint32_t i = 0; i < graph->resource_count; i++) {
+        struct tt_stack_resource *resource = &graph->resources[i];
+        struct tt_inventory_entry entry;
+        if (!resource->creates_first && !resource->is_protected) {
             continue;
         }
-        int r = tt_holding_get(version, arena, stack, part->name, &holding, err);
+        int r = tt_inventory_get(version, arena, stack, resource->name, &entry, err);
         if (r != TT_OK) {
             return r;
         }
-        tt_graph_place(part, &holding.ref, holding.first);
+        tt_graph_bind(resource, &entry.ref, entry.base_name);
         is_any = true;
     }
     return is_any ? tt_graph_index(graph, err) : TT_OK;
 }
 
-void tt_holding_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
-                      const struct tt_part *part, unsigned past, struct tt_buf *id,
+void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
+                      const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
                       struct tt_buf *json)
 {
     struct tt_json_writer w;
     tt_buf_printf(id, "%.*s.%.*s.%.*s", TT_STR_ARG(stack->ns), TT_STR_ARG(stack->name),
-                  TT_STR_ARG(part->name));
+                  TT_STR_ARG(resource->name));
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);
-    tt_json_str(&w, "kind", part->kind->kind);
-    tt_json_str(&w, "group", part->ref.group);
-    tt_json_str(&w, "resource", part->ref.resource);
-    tt_json_str(&w, "namespace", part->ref.ns);
-    tt_json_str(&w, "name", part->ref.name);
-    if (!tt_str_eq(part->ref.name, tt_part_first_name(part))) {
-        tt_json_str(&w, "first", tt_part_first_name(part));
+    tt_json_str(&w, "kind", resource->kind->kind);
+    tt_json_str(&w, "group", resource->ref.group);
+    tt_json_str(&w, "resource", resource->ref.resource);
+    tt_json_str(&w, "namespace", resource->ref.ns);
+    tt_json_str(&w, "name", resource->ref.name);
+    if (!tt_str_eq(resource->ref.name, tt_stack_resource_base_name(resource))) {
+        tt_json_str(&w, "first", tt_stack_resource_base_name(resource));
     }
-    if (part->is_retained) {
+    if (resource->is_retained) {
         tt_json_bool(&w, "retain", true);
     }
-    if (past & TT_HOLDING_ADOPTED) {
+    if (flags & TT_INVENTORY_ADOPTED) {
         tt_json_bool(&w, "adopted", true);
     }
-    if (past & TT_HOLDING_REPLACED) {
+    if (flags & TT_INVENTORY_REPLACED) {
         tt_json_bool(&w, "replaced", true);
     }
-    if (part->is_protected) {
+    if (resource->is_protected) {
         tt_json_bool(&w, "protect", true);
     }
-    if (part->need_count > 0) {
+    if (resource->need_count > 0) {
         tt_json_array(&w, "needs");
-        for (uint32_t i = 0; i < part->need_count; i++) {
-            tt_json_str(&w, NULL, graph->parts[part->needs[i]].name);
+        for (uint32_t i = 0; i < resource->need_count; i++) {
+            tt_json_str(&w, NULL, graph->resources[resource->needs[i]].name);
         }
         tt_json_array_end(&w);
     }
@@ -199,13 +199,13 @@ void tt_holding_write(const struct tt_stack_id *stack, const struct tt_graph *gr
 struct tt_str tt_stack_mark(yyjson_val *object)
 {
     yyjson_val *annotations = tt_json_get(object, "metadata.annotations");
-    struct tt_str mark = tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_MARK));
+    struct tt_str mark = tt_json_str_of(yyjson_obj_get(annotations, TT_STACK_ANNOTATION));
     return mark.ptr != NULL ? mark : TT_STR("");
 }
 
-bool tt_stack_is_sent_back(yyjson_val *stack)
+bool tt_stack_is_rolling_back(yyjson_val *stack)
 {
-    return yyjson_obj_get(tt_json_get(stack, "metadata.annotations"), TT_STACK_BACK) != NULL;
+    return yyjson_obj_get(tt_json_get(stack, "metadata.annotations"), TT_STACK_ROLLBACK) != NULL;
 }
 
 bool tt_is_marked_by(yyjson_val *object, const struct tt_stack_id *stack)

@@ -18,28 +18,28 @@
 #define TT_STACK_TABLE "stack-resources"
 /* Annotates a nested Stack whose parent is rolling back, so that removals are not treated as
  * requested deletions. */
-#define TT_STACK_BACK "infra.tutti.dev/rolling-back"
+#define TT_STACK_ROLLBACK "infra.tutti.dev/rolling-back"
 
 /* How the object came to be in its current state. */
-enum tt_holding_past {
-    TT_HOLDING_ADOPTED = 1,  /* it existed before the Stack managed it */
-    TT_HOLDING_REPLACED = 2, /* the Stack deleted it or is about to create it */
-    TT_HOLDING_MADE = 4,     /* just created; not stored, as it is the default */
+enum tt_inventory_flag {
+    TT_INVENTORY_ADOPTED = 1,  /* it existed before the Stack managed it */
+    TT_INVENTORY_REPLACED = 2, /* the Stack deleted it or is about to create it */
+    TT_INVENTORY_CREATED = 4,     /* just created; not stored, as it is the default */
 };
-struct tt_holding {
+struct tt_inventory_entry {
     struct tt_str name;         /* of the resource */
     struct tt_str id;           /* the row's ID */
     struct tt_str kind;         /* the object's kind */
     struct tt_object_ref ref;   /* identifies the object */
-    struct tt_str first;        /* its name in the spec, without a successor suffix */
+    struct tt_str base_name;        /* its name in the spec, without a successor suffix */
     yyjson_val *needs;          /* names of its dependencies; may be NULL */
     bool is_retained;           /* the object is kept when the resource is removed */
-    unsigned past;              /* enum tt_inventory_flag bits */
+    unsigned flags;              /* enum tt_inventory_flag bits */
     bool is_protected;          /* only an explicit change may delete the object */
     const struct tt_item *item; /* the row; borrowed from the version */
 };
 struct tt_inventory {
-    struct tt_holding *items; /* sorted by name */
+    struct tt_inventory_entry *items; /* sorted by name */
     size_t count;
 };
 struct tt_stack_id {
@@ -61,22 +61,22 @@ int tt_inventory_unlisted(struct tt_version *version, struct tt_arena *arena,
 /* Appends the key prefix of the Stack's rows. A row's key is the prefix plus the resource name. */
 void tt_inventory_prefix(const struct tt_stack_id *stack, struct tt_buf *prefix);
 /* Reads one resource's entry. ret_entry->item is NULL if there is none. */
-int tt_holding_get(const struct tt_version *version, struct tt_arena *arena,
+int tt_inventory_get(const struct tt_version *version, struct tt_arena *arena,
                    const struct tt_stack_id *stack, struct tt_str name,
-                   struct tt_holding *ret_holding, struct tt_err *err) TT_MUST_USE;
+                   struct tt_inventory_entry *ret_entry, struct tt_err *err) TT_MUST_USE;
 /* Binds CreateFirst and protected resources to the objects in their rows, which may be successors;
  * using the base name would replace such an object. Names are allocated in the arena. */
-int tt_inventory_place(const struct tt_version *version, struct tt_arena *arena,
+int tt_inventory_bind(const struct tt_version *version, struct tt_arena *arena,
                        const struct tt_stack_id *stack, struct tt_graph *graph,
                        struct tt_err *err) TT_MUST_USE;
 /* Appends the ID and the JSON of the resource's row. `flags` holds enum tt_inventory_flag bits. */
-void tt_holding_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
-                      const struct tt_part *part, unsigned past, struct tt_buf *id,
+void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *graph,
+                      const struct tt_stack_resource *resource, unsigned flags, struct tt_buf *id,
                       struct tt_buf *json);
 /* Returns the owning Stack from the object's annotation, as "<namespace>/<name>", or "". */
 struct tt_str tt_stack_mark(yyjson_val *object);
 /* Reports whether the Stack has the TT_STACK_ROLLBACK annotation. */
-bool tt_stack_is_sent_back(yyjson_val *stack);
+bool tt_stack_is_rolling_back(yyjson_val *stack);
 bool tt_is_marked_by(yyjson_val *object, const struct tt_stack_id *stack);
 
 #endif

@@ -14,11 +14,11 @@ enum tt_action {
     TT_ACTION_REPLACE,
     TT_ACTION_DELETE,
     TT_ACTION_RELEASE, /* the object is removed from its Stack but kept */
-    TT_ACTION_REFUSE,
+    TT_ACTION_REJECT,
     TT_ACTION_UNCHANGED,
     TT_ACTION_COUNT,
 };
-struct tt_lines {
+struct tt_plan_output {
     const struct tt_plan_source *source; /* borrowed */
     yyjson_mut_doc *doc;                 /* borrowed; owns changes */
     yyjson_mut_val *changes;             /* the array of lines */
@@ -27,7 +27,7 @@ struct tt_lines {
     size_t object;                       /* index of the current input object */
 };
 /* One line of the plan. */
-struct tt_line {
+struct tt_plan_line {
     enum tt_action action;
     const struct tt_stack_id *stack; /* NULL outside a Stack */
     struct tt_str resource;          /* name within the Stack */
@@ -41,13 +41,13 @@ struct tt_line {
     const char *more_hash;           /* hash of the unlisted fields; may be NULL */
     yyjson_mut_val *needs;           /* may be NULL */
 };
-int tt_lines_add(struct tt_lines *lines, const struct tt_line *line,
+int tt_plan_output_add(struct tt_plan_output *output, const struct tt_plan_line *line,
                  struct tt_err *err) TT_MUST_USE;
 /* Adds the line for a change, including its field diff. */
-int tt_lines_add_step(struct tt_lines *lines, const struct tt_stack_world *world,
-                      const struct tt_step *step, struct tt_err *err) TT_MUST_USE;
+int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_stack_world *world,
+                      const struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Returns the complete plan in *ret_plan. */
-int tt_lines_finish(const struct tt_lines *lines, yyjson_mut_val **ret_plan,
+int tt_plan_output_finish(const struct tt_plan_output *output, yyjson_mut_val **ret_plan,
                     struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -5,13 +5,13 @@ enum {
     MISSED_MAX = 1 << 17,  /* more than a request can reference */
 };
 
-void tt_future_fini(struct tt_future *future)
+void tt_planned_state_fini(struct tt_planned_state *state)
 {
-    tt_map_free(TT_TAKE(future->texts));
-    tt_map_free(TT_TAKE(future->missed));
+    tt_map_free(TT_TAKE(state->texts));
+    tt_map_free(TT_TAKE(state->missed));
 }
 
-int tt_future_put(struct tt_future *future, const struct tt_object_ref *ref, yyjson_mut_val *root,
+int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_ref *ref, yyjson_mut_val *root,
                   struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
@@ -23,30 +23,30 @@ int tt_future_put(struct tt_future *future, const struct tt_object_ref *ref, yyj
     if (r != TT_OK) {
         return r;
     }
-    if (future->texts == NULL) {
-        future->texts = tt_map_new(OBJECTS_MAX, NULL);
+    if (state->texts == NULL) {
+        state->texts = tt_map_new(OBJECTS_MAX, NULL);
     }
     tt_json_mut_write(&text, root);
-    char *copy = tt_buf_ok(&text) ? tt_arena_strndup(future->arena, text.ptr, text.len) : NULL;
-    return copy != NULL && tt_map_set(future->texts, tt_buf_view(&key), copy, NULL) == TT_OK
+    char *copy = tt_buf_ok(&text) ? tt_arena_strndup(state->arena, text.ptr, text.len) : NULL;
+    return copy != NULL && tt_map_set(state->texts, tt_buf_view(&key), copy, NULL) == TT_OK
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
 }
 
-int tt_future_get(struct tt_future *future, const struct tt_object_ref *ref, struct tt_arena *arena,
+int tt_planned_state_get(struct tt_planned_state *state, const struct tt_object_ref *ref, struct tt_arena *arena,
                   yyjson_val **ret_root, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     yyjson_doc *doc = NULL;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     *ret_root = NULL;
-    if (future == NULL || tt_key_object(&key, ref, NULL) != TT_OK) {
+    if (state == NULL || tt_key_object(&key, ref, NULL) != TT_OK) {
         return TT_OK;
     }
-    const char *text = future->texts != NULL ? tt_map_get(future->texts, tt_buf_view(&key)) : NULL;
+    const char *text = state->texts != NULL ? tt_map_get(state->texts, tt_buf_view(&key)) : NULL;
     if (text == NULL) {
-        future->missed = future->missed != NULL ? future->missed : tt_map_new(MISSED_MAX, NULL);
-        return tt_map_set(future->missed, tt_buf_view(&key), future, NULL) == TT_OK
+        state->missed = state->missed != NULL ? state->missed : tt_map_new(MISSED_MAX, NULL);
+        return tt_map_set(state->missed, tt_buf_view(&key), state, NULL) == TT_OK
                    ? TT_OK
                    : TT_FAIL(err, TT_ETOOLARGE, "the plan refers to too many objects");
     }
@@ -55,10 +55,10 @@ int tt_future_get(struct tt_future *future, const struct tt_object_ref *ref, str
     return r;
 }
 
-bool tt_future_was_missed(const struct tt_future *future, const struct tt_object_ref *ref)
+bool tt_planned_state_was_missed(const struct tt_planned_state *state, const struct tt_object_ref *ref)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return future->missed != NULL && tt_key_object(&key, ref, NULL) == TT_OK &&
-           tt_map_get(future->missed, tt_buf_view(&key)) != NULL;
+    return state->missed != NULL && tt_key_object(&key, ref, NULL) == TT_OK &&
+           tt_map_get(state->missed, tt_buf_view(&key)) != NULL;
 }

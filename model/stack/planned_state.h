@@ -12,20 +12,20 @@
 #include "lib/json/json.h"
 #include "model/object/keys.h"
 
-struct tt_future {
+struct tt_planned_state {
     struct tt_arena *arena; /* borrowed */
     struct tt_map *texts;   /* owned; by object key; NULL until used */
     struct tt_map *missed;  /* owned; keys of failed lookups; NULL until used */
 };
-void tt_future_fini(struct tt_future *future);
+void tt_planned_state_fini(struct tt_planned_state *state);
 /* Stores a copy of `root` as the object's planned state, replacing any earlier one. */
-int tt_future_put(struct tt_future *future, const struct tt_object_ref *ref, yyjson_mut_val *root,
+int tt_planned_state_put(struct tt_planned_state *state, const struct tt_object_ref *ref, yyjson_mut_val *root,
                   struct tt_err *err) TT_MUST_USE;
 /* Parses the object's planned state into `arena`. *ret_root is NULL if the plan has not changed it
  * or `state` is NULL. */
-int tt_future_get(struct tt_future *future, const struct tt_object_ref *ref, struct tt_arena *arena,
+int tt_planned_state_get(struct tt_planned_state *state, const struct tt_object_ref *ref, struct tt_arena *arena,
                   yyjson_val **ret_root, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the object was looked up before the plan changed it. */
-bool tt_future_was_missed(const struct tt_future *future, const struct tt_object_ref *ref);
+bool tt_planned_state_was_missed(const struct tt_planned_state *state, const struct tt_object_ref *ref);
 
 #endif

@@ -2,35 +2,35 @@
 
 #define OPENING "${"
 
-enum tt_piece tt_piece_next(struct tt_str *rest, struct tt_str *ret_piece)
+enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment)
 {
     ptrdiff_t at = tt_str_find_str(*rest, TT_STR(OPENING));
     if (rest->len == 0) {
-        return TT_PIECE_END;
+        return TT_SEGMENT_END;
     }
     if (at != 0) { /* leading text; a preceding $ escapes the ${ */
         bool is_text = at > 0 && rest->ptr[at - 1] == '$';
         size_t size = at < 0 ? rest->len : (size_t)at - is_text;
         if (is_text && size == 0) {
-            *ret_piece = TT_STR(OPENING);
+            *ret_segment = TT_STR(OPENING);
             *rest = tt_str_skip(*rest, 1 + sizeof OPENING - 1);
-            return TT_PIECE_TEXT;
+            return TT_SEGMENT_TEXT;
         }
-        *ret_piece = tt_str_head(*rest, size);
+        *ret_segment = tt_str_head(*rest, size);
         *rest = tt_str_skip(*rest, size);
-        return TT_PIECE_TEXT;
+        return TT_SEGMENT_TEXT;
     }
     ptrdiff_t end = tt_str_find(*rest, '}');
     size_t size = end < 0 ? rest->len : (size_t)end;
-    *ret_piece = tt_str_skip(tt_str_head(*rest, size), sizeof OPENING - 1);
+    *ret_segment = tt_str_skip(tt_str_head(*rest, size), sizeof OPENING - 1);
     *rest = tt_str_skip(*rest, size + 1);
-    return end < 0 ? TT_PIECE_OPEN : TT_PIECE_REFERENCE;
+    return end < 0 ? TT_SEGMENT_OPEN : TT_SEGMENT_REFERENCE;
 }
 
 bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference)
 {
     return tt_str_starts(text, TT_STR(OPENING)) &&
-           tt_piece_next(&text, ret_reference) == TT_PIECE_REFERENCE && text.len == 0;
+           tt_segment_next(&text, ret_reference) == TT_SEGMENT_REFERENCE && text.len == 0;
 }
 
 /* "secret/zone-key:data.secret" */
@@ -58,7 +58,7 @@ bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference)
     if (!tt_path_next(&path, &first)) {
         return false;
     }
-    *ret_reference = (struct tt_reference){TT_REFERENCE_PART, TT_STR_NONE, first, path};
+    *ret_reference = (struct tt_reference){TT_REFERENCE_RESOURCE, TT_STR_NONE, first, path};
     if (tt_str_eq_c(first, "parameters")) {
         ret_reference->kind = TT_REFERENCE_PARAMETER;
         return tt_path_next(&ret_reference->path, &ret_reference->name);

@@ -17,18 +17,18 @@
 #include "lib/json/json.h"
 #include "model/schema/schema.h"
 
-enum tt_piece {
-    TT_PIECE_END,
-    TT_PIECE_TEXT,      /* literal text */
-    TT_PIECE_REFERENCE, /* the text between the braces */
-    TT_PIECE_OPEN,      /* an unterminated reference */
+enum tt_segment {
+    TT_SEGMENT_END,
+    TT_SEGMENT_TEXT,      /* literal text */
+    TT_SEGMENT_REFERENCE, /* the text between the braces */
+    TT_SEGMENT_OPEN,      /* an unterminated reference */
 };
 /* Removes the next segment from *rest and returns its type. */
-enum tt_piece tt_piece_next(struct tt_str *rest, struct tt_str *ret_piece);
+enum tt_segment tt_segment_next(struct tt_str *rest, struct tt_str *ret_segment);
 /* Reports whether the text is exactly one reference, in which case the value keeps its type. */
 bool tt_is_reference(struct tt_str text, struct tt_str *ret_reference);
 
-enum tt_reference_kind { TT_REFERENCE_PART, TT_REFERENCE_PARAMETER, TT_REFERENCE_OBJECT };
+enum tt_reference_kind { TT_REFERENCE_RESOURCE, TT_REFERENCE_PARAMETER, TT_REFERENCE_OBJECT };
 struct tt_reference {
     enum tt_reference_kind kind;
     struct tt_str type;          /* an object's kind, as in "secret/x" */

@@ -3,53 +3,53 @@
 #define RETAIN  "retain"
 #define PROTECT "protect"
 enum {
-    NOTE_SIZE_MAX = 128 << 10, /* half the 256 KiB limit of all annotations */
+    ANNOTATION_SIZE_MAX = 128 << 10, /* half the 256 KiB limit of all annotations */
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
 };
 
-static struct tt_str note_of(const struct tt_object *stack)
+static struct tt_str annotation_of(const struct tt_object *stack)
 {
     return tt_json_mut_str_of(tt_json_member(tt_json_mut_get(stack->root, "metadata.annotations"),
-                                             TT_STR(TT_STACK_STAYS)));
+                                             TT_STR(TT_STACK_RETAINED)));
 }
 
 /* Parses the annotation's next record, such as "retain/configmaps//default/web/". Returns false at
  * the end. Slashes separate the fields because no name contains one, whereas a Role may be named
  * "a, b". */
-static bool next_stay(struct tt_str *note, struct tt_str *ret_how, struct tt_object_ref *ret_ref)
+static bool next_record(struct tt_str *records, struct tt_str *ret_setting, struct tt_object_ref *ret_ref)
 {
-    return note->len > 0 && tt_str_cut(note, '/', ret_how) &&
-           tt_str_cut(note, '/', &ret_ref->resource) && tt_str_cut(note, '/', &ret_ref->group) &&
-           tt_str_cut(note, '/', &ret_ref->ns) && tt_str_cut(note, '/', &ret_ref->name);
+    return records->len > 0 && tt_str_cut(records, '/', ret_setting) &&
+           tt_str_cut(records, '/', &ret_ref->resource) && tt_str_cut(records, '/', &ret_ref->group) &&
+           tt_str_cut(records, '/', &ret_ref->ns) && tt_str_cut(records, '/', &ret_ref->name);
 }
 
-static void add_stay(struct tt_buf *note, const char *how, const struct tt_object_ref *ref)
+static void add_record(struct tt_buf *records, const char *setting, const struct tt_object_ref *ref)
 {
-    tt_buf_printf(note, "%s/%.*s/%.*s/%.*s/%.*s/", how, TT_STR_ARG(ref->resource),
+    tt_buf_printf(records, "%s/%.*s/%.*s/%.*s/%.*s/", setting, TT_STR_ARG(ref->resource),
                   TT_STR_ARG(ref->group), TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
 }
 
 /* Reports whether the resource still manages the entry's object. */
-static bool goes_on(const struct tt_part *part, const struct tt_holding *holding)
+static bool keeps_object(const struct tt_stack_resource *resource, const struct tt_inventory_entry *entry)
 {
-    struct tt_part placed;
-    if (part == NULL) {
+    struct tt_stack_resource bound;
+    if (resource == NULL) {
         return false;
     }
-    placed = *part;
-    tt_graph_place(&placed, &holding->ref, holding->first);
-    return tt_is_same_object(&placed.ref, &holding->ref);
+    bound = *resource;
+    tt_graph_bind(&bound, &entry->ref, entry->base_name);
+    return tt_is_same_object(&bound.ref, &entry->ref);
 }
 
-static bool is_listed(const struct tt_graph *graph, const struct tt_holding *holding)
+static bool is_listed(const struct tt_graph *graph, const struct tt_inventory_entry *entry)
 {
-    return goes_on(tt_graph_part(graph, holding->name), holding) ||
-           tt_graph_part_of(graph, &holding->ref) != NULL;
+    return keeps_object(tt_graph_find(graph, entry->name), entry) ||
+           tt_graph_find_object(graph, &entry->ref) != NULL;
 }
 
 /* Returns the object's inventory entry, or NULL. */
-static const struct tt_holding *row_of(const struct tt_inventory *rows,
+static const struct tt_inventory_entry *row_of(const struct tt_inventory *rows,
                                        const struct tt_object_ref *ref)
 {
     for (size_t i = 0; i < rows->count; i++) {
@@ -62,52 +62,52 @@ static const struct tt_holding *row_of(const struct tt_inventory *rows,
 
 /* Copies the existing records whose objects are still in the inventory and not listed in the new
  * spec. */
-static void keep_stays(const struct tt_stay_edit *edit, const struct tt_inventory *rows,
-                       struct tt_str note, struct tt_buf *ret_note)
+static void keep_records(const struct tt_retention_edit *edit, const struct tt_inventory *rows,
+                       struct tt_str records, struct tt_buf *ret_records)
 {
     struct tt_object_ref ref;
-    struct tt_str how;
-    while (next_stay(&note, &how, &ref)) {
-        const struct tt_holding *holding = row_of(rows, &ref);
-        if (holding != NULL && !is_listed(edit->after, holding)) {
-            add_stay(ret_note, tt_str_eq_c(how, RETAIN) ? RETAIN : PROTECT, &ref);
+    struct tt_str setting;
+    while (next_record(&records, &setting, &ref)) {
+        const struct tt_inventory_entry *entry = row_of(rows, &ref);
+        if (entry != NULL && !is_listed(edit->after, entry)) {
+            add_record(ret_records, tt_str_eq_c(setting, RETAIN) ? RETAIN : PROTECT, &ref);
         }
     }
 }
 
 /* Records the settings of an old resource that is being removed. Its object's row may have the name
  * of an earlier resource. */
-static int see_part(const struct tt_stay_edit *edit, const struct tt_inventory *rows,
-                    const struct tt_part *part, struct tt_buf *note, struct tt_err *err)
+static int record_resource(const struct tt_retention_edit *edit, const struct tt_inventory *rows,
+                    const struct tt_stack_resource *resource, struct tt_buf *records, struct tt_err *err)
 {
-    struct tt_holding own;
-    const struct tt_holding *holding = &own;
-    int r = tt_holding_get(edit->version, edit->arena, &edit->stack, part->name, &own, err);
-    if (r == TT_OK && (own.item == NULL || !goes_on(part, &own))) {
-        holding = row_of(rows, &part->ref);
+    struct tt_inventory_entry own;
+    const struct tt_inventory_entry *entry = &own;
+    int r = tt_inventory_get(edit->version, edit->arena, &edit->stack, resource->name, &own, err);
+    if (r == TT_OK && (own.item == NULL || !keeps_object(resource, &own))) {
+        entry = row_of(rows, &resource->ref);
     }
-    if (r != TT_OK || holding == NULL || is_listed(edit->after, holding)) {
+    if (r != TT_OK || entry == NULL || is_listed(edit->after, entry)) {
         return r;
     }
-    if (part->is_protected && edit->is_users) { /* a successor, which no spec names */
+    if (resource->is_protected && edit->is_by_user) { /* a successor, which no spec names */
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "stacks." TT_STACK_GROUP ": resource %.*s is protected, and this change would delete %.*s: set protect: false first",
-                       TT_STR_ARG(part->name), TT_STR_ARG(holding->ref.name));
+                       TT_STR_ARG(resource->name), TT_STR_ARG(entry->ref.name));
     }
-    if (part->is_retained && !holding->is_retained) {
-        add_stay(note, RETAIN, &holding->ref);
+    if (resource->is_retained && !entry->is_retained) {
+        add_record(records, RETAIN, &entry->ref);
     }
-    if (part->is_protected && !holding->is_protected) {
-        add_stay(note, PROTECT, &holding->ref);
+    if (resource->is_protected && !entry->is_protected) {
+        add_record(records, PROTECT, &entry->ref);
     }
     return TT_OK;
 }
 
-static bool put_note(struct tt_object *object, struct tt_str note)
+static bool put_annotation(struct tt_object *object, struct tt_str records)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
-    if (note.len == 0) {
-        (void)tt_json_remove(annotations, TT_STR(TT_STACK_STAYS)); /* may be absent */
+    if (records.len == 0) {
+        (void)tt_json_remove(annotations, TT_STR(TT_STACK_RETAINED)); /* may be absent */
         return true;
     }
     if (!yyjson_mut_is_obj(annotations)) {
@@ -116,50 +116,50 @@ static bool put_note(struct tt_object *object, struct tt_str note)
             return false;
         }
     }
-    return tt_json_put_str(object->doc, annotations, TT_STR(TT_STACK_STAYS), note);
+    return tt_json_put_str(object->doc, annotations, TT_STR(TT_STACK_RETAINED), records);
 }
 
 /* Reports whether the Stack has any retention settings. Most have none. */
-static bool has_stays(const struct tt_stay_edit *edit, const struct tt_object *old)
+static bool has_retention(const struct tt_retention_edit *edit, const struct tt_object *old)
 {
-    bool is_any = note_of(old).len > 0;
-    for (uint32_t i = 0; !is_any && i < edit->before->part_count; i++) {
-        is_any = edit->before->parts[i].is_retained || edit->before->parts[i].is_protected;
+    bool is_any = annotation_of(old).len > 0;
+    for (uint32_t i = 0; !is_any && i < edit->before->resource_count; i++) {
+        is_any = edit->before->resources[i].is_retained || edit->before->resources[i].is_protected;
     }
     return is_any;
 }
 
-int tt_stay_note(const struct tt_stay_edit *edit, const struct tt_object *old,
+int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_object *old,
                  struct tt_object *object, struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf note;
+    TT_AUTO_BUF struct tt_buf records;
     struct tt_inventory rows = {0};
-    tt_buf_init(&note, NOTE_SIZE_MAX);
-    int r = has_stays(edit, old)
+    tt_buf_init(&records, ANNOTATION_SIZE_MAX);
+    int r = has_retention(edit, old)
                 ? tt_inventory_read(edit->version, edit->arena, &edit->stack, &rows, err)
                 : TT_OK;
-    keep_stays(edit, &rows, note_of(old), &note);
-    for (uint32_t i = 0; r == TT_OK && rows.count > 0 && i < edit->before->part_count; i++) {
-        const struct tt_part *part = &edit->before->parts[i];
-        r = part->is_retained || part->is_protected ? see_part(edit, &rows, part, &note, err) : r;
+    keep_records(edit, &rows, annotation_of(old), &records);
+    for (uint32_t i = 0; r == TT_OK && rows.count > 0 && i < edit->before->resource_count; i++) {
+        const struct tt_stack_resource *resource = &edit->before->resources[i];
+        r = resource->is_retained || resource->is_protected ? record_resource(edit, &rows, resource, &records, err) : r;
     }
-    if (r == TT_OK && (!tt_buf_ok(&note) || !put_note(object, tt_buf_view(&note)))) {
+    if (r == TT_OK && (!tt_buf_ok(&records) || !put_annotation(object, tt_buf_view(&records)))) {
         return TT_FAIL(err, TT_ETOOLARGE,
                        "too many retained resources are removed from the stack at once: remove them in several steps");
     }
     return r;
 }
 
-int tt_stay_keep(const struct tt_object *old, struct tt_object *object, struct tt_err *err)
+int tt_retention_keep(const struct tt_object *old, struct tt_object *object, struct tt_err *err)
 {
-    return put_note(object, note_of(old)) ? TT_OK
+    return put_annotation(object, annotation_of(old)) ? TT_OK
                                           : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
-int tt_stay_note_deletion(struct tt_version *version, const struct tt_kinds *kinds,
+int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                           struct tt_object *stack, struct tt_err *err)
 {
-    static const struct tt_graph nothing;
+    static const struct tt_graph empty;
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     TT_AUTO_BUF struct tt_buf text;
     struct tt_graph graph = {0};
@@ -172,11 +172,11 @@ int tt_stay_note_deletion(struct tt_version *version, const struct tt_kinds *kin
     if (spec != NULL) {
         tt_json_mut_write(&text, spec);
     }
-    const struct tt_stay_edit edit = {.version = version,
+    const struct tt_retention_edit edit = {.version = version,
                                       .arena = scratch,
                                       .stack = {tt_object_namespace(stack), tt_object_name(stack)},
                                       .before = &graph,
-                                      .after = &nothing};
+                                      .after = &empty};
     int r = tt_json_read(scratch, tt_buf_view(&text), &doc, NULL);
     const struct tt_graph_source source = {.arena = scratch,
                                            .kinds = kinds,
@@ -185,18 +185,18 @@ int tt_stay_note_deletion(struct tt_version *version, const struct tt_kinds *kin
     if (r != TT_OK || tt_graph_read(&source, &issues, &graph, NULL) != TT_OK) {
         return TT_OK;
     }
-    return tt_stay_note(&edit, stack, stack, err);
+    return tt_retention_record(&edit, stack, stack, err);
 }
 
-void tt_stay_heed(yyjson_val *stack, struct tt_holding *holding)
+void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry)
 {
-    struct tt_str how, note = tt_json_str_of(yyjson_obj_get(
-                           tt_json_get(stack, "metadata.annotations"), TT_STACK_STAYS));
+    struct tt_str setting, records = tt_json_str_of(yyjson_obj_get(
+                           tt_json_get(stack, "metadata.annotations"), TT_STACK_RETAINED));
     struct tt_object_ref ref;
-    while (next_stay(&note, &how, &ref)) {
-        if (tt_is_same_object(&ref, &holding->ref)) {
-            holding->is_retained |= tt_str_eq_c(how, RETAIN);
-            holding->is_protected |= tt_str_eq_c(how, PROTECT);
+    while (next_record(&records, &setting, &ref)) {
+        if (tt_is_same_object(&ref, &entry->ref)) {
+            entry->is_retained |= tt_str_eq_c(setting, RETAIN);
+            entry->is_protected |= tt_str_eq_c(setting, PROTECT);
         }
     }
 }

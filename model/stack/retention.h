@@ -14,29 +14,29 @@
 
 #include "model/stack/inventory.h"
 
-#define TT_STACK_STAYS "infra.tutti.dev/retained"
+#define TT_STACK_RETAINED "infra.tutti.dev/retained"
 
 /* An edit of a Stack. */
-struct tt_stay_edit {
+struct tt_retention_edit {
     struct tt_version *version;    /* borrowed */
     struct tt_arena *arena;        /* borrowed; for temporary data */
     struct tt_stack_id stack;      /* borrowed */
     const struct tt_graph *before; /* of the old spec; borrowed */
-    bool is_users;                 /* a user's edit cannot remove protected resources */
+    bool is_by_user;                 /* a user's edit cannot remove protected resources */
     const struct tt_graph *after;  /* of the new spec; borrowed; empty for a deletion */
 };
 /* Writes the retention annotation to `object`, the Stack after the edit. `old` is the Stack before
  * it and may be the same object. */
-int tt_stay_note(const struct tt_stay_edit *edit, const struct tt_object *old,
+int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_object *old,
                  struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Copies the annotation from `old`, for an edit that does not change the spec. */
-int tt_stay_keep(const struct tt_object *old, struct tt_object *object,
+int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
                  struct tt_err *err) TT_MUST_USE;
 /* Writes the retention annotation to a Stack that is about to be deleted, based on its spec. Does
  * nothing for an invalid spec, which has created no objects. */
-int tt_stay_note_deletion(struct tt_version *version, const struct tt_kinds *kinds,
+int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                           struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
 /* Applies the Stack's retention annotation to the inventory entry. */
-void tt_stay_heed(yyjson_val *stack, struct tt_holding *holding);
+void tt_retention_apply(yyjson_val *stack, struct tt_inventory_entry *entry);
 
 #endif

@@ -6,8 +6,8 @@
 #include "base/json.h"
 
 enum {
-    MOVED_MIN = 32,  /* checking fewer resources is cheaper than a write */
-    MOVED_SHARE = 8, /* a large Stack tolerates 1 in this many changed */
+    CHANGED_MIN = 32,  /* checking fewer resources is cheaper than a write */
+    CHANGED_SHARE = 8, /* a large Stack tolerates 1 in this many changed */
 };
 
 void tt_settled_id(const struct tt_stack_id *stack, struct tt_buf *id)
@@ -29,15 +29,15 @@ static uint64_t revision_of(struct tt_version *version, struct tt_arena *arena,
     if (row == NULL || tt_json_read(arena, row->value.bytes, &doc, NULL) != TT_OK) {
         return 0;
     }
-    yyjson_val *said = yyjson_doc_get_root(doc);
-    uint64_t revision = (uint64_t)tt_json_get_i64(said, "revision", 0);
-    bool is_about =
-        (uint64_t)tt_json_get_i64(said, "created", 0) == item->create_revision &&
-        tt_json_get_i64(said, "generation", 0) == tt_json_get_i64(root, "metadata.generation", -1);
-    return is_about && revision < row->mod_revision ? revision : 0;
+    yyjson_val *recorded = yyjson_doc_get_root(doc);
+    uint64_t revision = (uint64_t)tt_json_get_i64(recorded, "revision", 0);
+    bool matches =
+        (uint64_t)tt_json_get_i64(recorded, "created", 0) == item->create_revision &&
+        tt_json_get_i64(recorded, "generation", 0) == tt_json_get_i64(root, "metadata.generation", -1);
+    return matches && revision < row->mod_revision ? revision : 0;
 }
 
-static bool has_moved(const struct tt_item *item, uint64_t since)
+static bool has_changed(const struct tt_item *item, uint64_t since)
 {
     return item == NULL || item->mod_revision > since;
 }
@@ -47,15 +47,15 @@ bool tt_settled_renew(const struct tt_stack_world *world, const struct tt_item *
 {
     const struct tt_graph *graph = world->graph;
     struct tt_json_writer w;
-    uint32_t moved_count = 0;
-    if (graph->part_count < MOVED_MIN) {
+    uint32_t changed_count = 0;
+    if (graph->resource_count < CHANGED_MIN) {
         return false;
     }
     uint64_t since = revision_of(world->version, world->arena, &world->stack, item, root);
-    for (uint32_t i = 0; i < graph->part_count; i++) {
-        moved_count += has_moved(tt_world_item(world, &graph->parts[i].ref), since);
+    for (uint32_t i = 0; i < graph->resource_count; i++) {
+        changed_count += has_changed(tt_world_item(world, &graph->resources[i].ref), since);
     }
-    if (moved_count < MOVED_MIN || moved_count < graph->part_count / MOVED_SHARE) {
+    if (changed_count < CHANGED_MIN || changed_count < graph->resource_count / CHANGED_SHARE) {
         return false;
     }
     tt_json_begin(&w, json);
@@ -69,33 +69,33 @@ bool tt_settled_renew(const struct tt_stack_world *world, const struct tt_item *
 
 /* Marks the resources that remain in a trimmed Stack as edited, except the one kept as a
  * placeholder. */
-static void find_edits(struct tt_settled *settled, const struct tt_step *step,
+static void find_edits(struct tt_settled *settled, const struct tt_stack_change *change,
                        const struct tt_graph *graph)
 {
-    yyjson_mut_val *resource;
+    yyjson_mut_val *item;
     size_t i, n;
-    TT_ASSERT(step->is_pared);
+    TT_ASSERT(change->is_trimmed);
     settled->are_parameters_edited =
-        !tt_json_equal(tt_json_mut_get(step->wanted.root, "spec.parameters"),
-                       tt_json_mut_get(step->old.root, "spec.parameters"));
-    yyjson_mut_arr_foreach(tt_json_mut_get(step->wanted.root, "spec.resources"), i, n, resource)
+        !tt_json_equal(tt_json_mut_get(change->desired.root, "spec.parameters"),
+                       tt_json_mut_get(change->old.root, "spec.parameters"));
+    yyjson_mut_arr_foreach(tt_json_mut_get(change->desired.root, "spec.resources"), i, n, item)
     {
-        struct tt_str name = tt_json_mut_get_str(resource, "name");
-        const struct tt_part *part = tt_graph_part(graph, name);
-        TT_ASSERT(part != NULL);
-        settled->is_edited[part - graph->parts] = !tt_str_eq(name, step->kept);
+        struct tt_str name = tt_json_mut_get_str(item, "name");
+        const struct tt_stack_resource *resource = tt_graph_find(graph, name);
+        TT_ASSERT(resource != NULL);
+        settled->is_edited[resource - graph->resources] = !tt_str_eq(name, change->kept);
     }
 }
 
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
-                     const struct tt_step *step, const struct tt_graph *graph)
+                     const struct tt_stack_change *change, const struct tt_graph *graph)
 {
-    const struct tt_stack_id id = {step->part->ref.ns, step->part->ref.name};
-    bool is_told = step->kind == TT_STEP_NONE || (step->kind == TT_STEP_UPDATE && step->is_pared);
-    uint64_t revision = is_told && step->item != NULL
-                            ? revision_of(version, graph->arena, &id, step->item, step->stored)
+    const struct tt_stack_id id = {change->resource->ref.ns, change->resource->ref.name};
+    bool is_usable = change->kind == TT_STACK_UNCHANGED || (change->kind == TT_STACK_UPDATE && change->is_trimmed);
+    uint64_t revision = is_usable && change->item != NULL
+                            ? revision_of(version, graph->arena, &id, change->item, change->stored)
                             : 0;
-    size_t count = graph->part_count;
+    size_t count = graph->resource_count;
     bool *flags = revision > 0 ? tt_arena_alloc(graph->arena, 2 * count * sizeof *flags) : NULL;
     *settled = (struct tt_settled){0};
     if (flags == NULL) {
@@ -103,36 +103,36 @@ void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
     }
     memset(flags, 0, 2 * count * sizeof *flags);
     *settled =
-        (struct tt_settled){.revision = revision, .is_edited = flags, .is_quiet = flags + count};
-    if (step->kind == TT_STEP_UPDATE) {
-        find_edits(settled, step, graph);
+        (struct tt_settled){.revision = revision, .is_edited = flags, .is_stable = flags + count};
+    if (change->kind == TT_STACK_UPDATE) {
+        find_edits(settled, change, graph);
     }
 }
 
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
-                     const struct tt_part *part, struct tt_step *ret_step)
+                     const struct tt_stack_resource *resource, struct tt_stack_change *ret_change)
 {
-    bool is_settled = settled->revision > 0 && !settled->is_edited[part - world->graph->parts] &&
-                      !(part->has_parameters && settled->are_parameters_edited) &&
-                      !part->refers_beside && !tt_kind_is_stack(part->kind);
-    for (uint32_t n = 0; is_settled && n < part->need_count; n++) {
-        is_settled = settled->is_quiet[part->needs[n]];
+    bool is_settled = settled->revision > 0 && !settled->is_edited[resource - world->graph->resources] &&
+                      !(resource->has_parameters && settled->are_parameters_edited) &&
+                      !resource->has_external_refs && !tt_kind_is_stack(resource->kind);
+    for (uint32_t n = 0; is_settled && n < resource->need_count; n++) {
+        is_settled = settled->is_stable[resource->needs[n]];
     }
-    const struct tt_item *item = is_settled ? tt_world_item(world, &part->ref) : NULL;
-    if (has_moved(item, settled->revision)) {
+    const struct tt_item *item = is_settled ? tt_world_item(world, &resource->ref) : NULL;
+    if (has_changed(item, settled->revision)) {
         return false;
     }
-    *ret_step = (struct tt_step){.part = part, .kind = TT_STEP_NONE, .item = item};
+    *ret_change = (struct tt_stack_change){.resource = resource, .kind = TT_STACK_UNCHANGED, .item = item};
     return true;
 }
 
-void tt_settled_see(struct tt_settled *settled, const struct tt_graph *graph,
-                    const struct tt_step *step)
+void tt_settled_record(struct tt_settled *settled, const struct tt_graph *graph,
+                    const struct tt_stack_change *change)
 {
-    size_t at = (size_t)(step->part - graph->parts);
+    size_t at = (size_t)(change->resource - graph->resources);
     if (settled->revision > 0) {
-        settled->is_quiet[at] = step->kind == TT_STEP_NONE && !settled->is_edited[at] &&
-                                !has_moved(step->item, settled->revision) &&
-                                !tt_kind_is_stack(step->part->kind);
+        settled->is_stable[at] = change->kind == TT_STACK_UNCHANGED && !settled->is_edited[at] &&
+                                !has_changed(change->item, settled->revision) &&
+                                !tt_kind_is_stack(change->resource->kind);
     }
 }

@@ -29,17 +29,17 @@ struct tt_settled {
     uint64_t revision;          /* 0: unknown, and the other members are invalid */
     bool are_parameters_edited; /* since that revision */
     bool *is_edited;            /* by resource index: its spec has changed since */
-    bool *is_quiet; /* by resource index: references to it are unchanged */
+    bool *is_stable; /* by resource index: references to it are unchanged */
 };
 /* Initializes `settled` from the Stack's own change and its planned graph. */
 void tt_settled_init(struct tt_settled *settled, struct tt_version *version,
-                     const struct tt_step *step, const struct tt_graph *graph);
+                     const struct tt_stack_change *change, const struct tt_graph *graph);
 /* tt_settled_find returns true if the resource is still settled, and sets *ret_change to
  * TT_STACK_UNCHANGED without `stored`. Call it in graph order, and pass each resource's change to
  * tt_settled_record. */
 bool tt_settled_find(const struct tt_settled *settled, const struct tt_stack_world *world,
-                     const struct tt_part *part, struct tt_step *ret_step);
-void tt_settled_see(struct tt_settled *settled, const struct tt_graph *graph,
-                    const struct tt_step *step);
+                     const struct tt_stack_resource *resource, struct tt_stack_change *ret_change);
+void tt_settled_record(struct tt_settled *settled, const struct tt_graph *graph,
+                    const struct tt_stack_change *change);
 
 #endif

@@ -27,20 +27,20 @@ const struct tt_mark *tt_marks_find(const struct tt_marks *marks, uint64_t membe
 }
 
 /* Returns a free slot, or the slot of the oldest former member. */
-static struct tt_mark *make_room(struct tt_marks *marks,
+static struct tt_mark *claim_slot(struct tt_marks *marks,
                                  bool (*is_member)(const void *ctx, uint64_t member_id),
                                  const void *ctx)
 {
-    struct tt_mark *place = NULL;
+    struct tt_mark *slot = NULL;
     for (size_t i = 0; i < TT_MARKS_MAX; i++) {
         struct tt_mark *other = &marks->list[i];
-        bool before = !place || other->member_id < place->member_id;
+        bool before = !slot || other->member_id < slot->member_id;
         if (before && (other->member_id == 0 || !is_member(ctx, other->member_id))) {
-            place = other;
+            slot = other;
         }
     }
-    TT_ASSERT(place); /* there are more slots than members */
-    return place;
+    TT_ASSERT(slot); /* there are more slots than members */
+    return slot;
 }
 
 void tt_marks_raise(struct tt_marks *marks, const struct tt_mark *mark,
@@ -51,12 +51,12 @@ void tt_marks_raise(struct tt_marks *marks, const struct tt_mark *mark,
     while (at < TT_MARKS_MAX && marks->list[at].member_id != mark->member_id) {
         at++;
     }
-    struct tt_mark *place = at < TT_MARKS_MAX ? &marks->list[at] : make_room(marks, is_member, ctx);
+    struct tt_mark *slot = at < TT_MARKS_MAX ? &marks->list[at] : claim_slot(marks, is_member, ctx);
     if (at == TT_MARKS_MAX) {
-        *place = (struct tt_mark){.member_id = mark->member_id};
+        *slot = (struct tt_mark){.member_id = mark->member_id};
     }
-    place->ballot = tt_u64_max(place->ballot, mark->ballot);
-    place->index = tt_u64_max(place->index, mark->index);
+    slot->ballot = tt_u64_max(slot->ballot, mark->ballot);
+    slot->index = tt_u64_max(slot->index, mark->index);
 }
 
 static void head_put(uint8_t out[MARKS_HEAD_SIZE], const char *cluster_id)
@@ -81,15 +81,15 @@ int tt_marks_load(const struct tt_disk *disk, const char *dir, const char *clust
     TT_AUTO_FREE char *path = tt_xasprintf("%s/marks", dir);
     TT_AUTO_BUF struct tt_buf bytes;
     uint8_t head[MARKS_HEAD_SIZE];
-    struct tt_err why;
-    tt_err_init(&why);
+    struct tt_err cause;
+    tt_err_init(&cause);
     memset(ret_marks, 0, sizeof *ret_marks);
-    int r = tt_disk_load(disk, path, MARKS_SIZE, &bytes, &why);
+    int r = tt_disk_load(disk, path, MARKS_SIZE, &bytes, &cause);
     if (r == TT_ENOTFOUND) {
         return TT_OK; /* no watermarks yet */
     }
     if (r != TT_OK && r != TT_ETOOLARGE) {
-        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
+        return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
     const uint8_t *in = (const uint8_t *)bytes.ptr;
     if (r != TT_OK || bytes.len != MARKS_SIZE || tt_le64_get(in) != MARKS_MAGIC ||

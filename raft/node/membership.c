@@ -273,7 +273,7 @@ bool tt_membership_proves_removed(const struct tt_membership *committed, uint64_
 
 /* Applies the stricter checks for a new member. Members already in the log are exempt, so that an
  * invalid address cannot prevent their removal. */
-static int newcomer_check(const struct tt_member *member, struct tt_err *err)
+static int new_member_check(const struct tt_member *member, struct tt_err *err)
 {
     char uri[sizeof((struct tt_peer_identity *)NULL)->uri];
     int r = member_check(member, err);
@@ -288,7 +288,7 @@ static int newcomer_check(const struct tt_member *member, struct tt_err *err)
 int tt_membership_add(struct tt_membership *membership, const struct tt_member *spare,
                       struct tt_err *err)
 {
-    int r = newcomer_check(spare, err);
+    int r = new_member_check(spare, err);
     if (r < 0) {
         return r;
     }
@@ -368,7 +368,7 @@ int tt_membership_recover(const struct tt_member *survivor, uint64_t term, uint6
     alone.members[0] = *survivor;
     alone.members[0].role = TT_ROLE_VOTER;
     struct tt_bytes *config;
-    int r = newcomer_check(survivor, err);
+    int r = new_member_check(survivor, err);
     if (r == 0) {
         r = tt_membership_encode(&alone, &config, err);
     }

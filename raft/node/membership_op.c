@@ -56,19 +56,19 @@ bool membership_op_busy(const struct membership_op *change)
     return busy;
 }
 
-bool membership_op_holds(const struct membership_op *change)
+bool membership_op_blocks_writes(const struct membership_op *change)
 {
     uint32_t state = tt_sm_state(&change->sm);
     return state == CHANGE_TRANSFERRING || (state == CHANGE_DRAINING && change->held_ms != 0);
 }
 
 static void send_reply(struct tt_node *node, uint64_t peer_id, uint64_t request, uint64_t id,
-                       int code, const struct tt_err *why)
+                       int code, const struct tt_err *cause)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__ChangeReply reply = TT__PEER__CHANGE_REPLY__INIT;
     char text[PEER_TEXT_SIZE_MAX];
-    (void)tt_err_format(why, text, sizeof text);
+    (void)tt_err_format(cause, text, sizeof text);
     reply.request = request;
     reply.code = code;
     reply.id = id;
@@ -78,34 +78,34 @@ static void send_reply(struct tt_node *node, uint64_t peer_id, uint64_t request,
     node_send(node, peer_id, &message);
 }
 
-static void end(struct tt_node *node, int code, const struct tt_err *why)
+static void end(struct tt_node *node, int code, const struct tt_err *cause)
 {
     struct membership_op *change = &node->change;
     tt_bytes_unref(TT_TAKE(change->command));
     struct tt_change_op *op = TT_TAKE(change->op);
     if (op) {
         op->member.id = change->member.id;
-        op->err = *why;
+        op->err = *cause;
         node_out_change(node, op, code);
     } else {
-        send_reply(node, change->peer_id, change->request, change->member.id, code, why);
+        send_reply(node, change->peer_id, change->request, change->member.id, code, cause);
         change->peer_id = 0;
     }
     tt_sm_move(&change->sm, CHANGE_IDLE);
 }
 
-static void end_with(struct tt_node *node, int code, const char *why)
+static void end_with(struct tt_node *node, int code, const char *cause)
 {
     struct tt_err err;
     tt_err_init(&err);
     if (code != 0) {
-        (void)TT_FAIL(&err, code, "%s", why);
+        (void)TT_FAIL(&err, code, "%s", cause);
     }
     end(node, code, &err);
 }
 
 /* Builds the entry for `next`: the configuration, followed by the timestamped command, if any. */
-static int make_entry(struct tt_node *node, const struct tt_membership *next, struct tt_bytes **ret,
+static int build_entry(struct tt_node *node, const struct tt_membership *next, struct tt_bytes **ret,
                       struct tt_err *err)
 {
     const struct tt_fsm *fsm = &node->config.fsm;
@@ -133,7 +133,7 @@ static bool append(struct tt_node *node, const struct tt_membership *next)
     struct tt_bytes *bytes = NULL;
     struct tt_err err;
     tt_err_init(&err);
-    int r = make_entry(node, next, &bytes, &err);
+    int r = build_entry(node, next, &bytes, &err);
     if (r < 0) {
         tt_bytes_unref(bytes);
         end(node, r, &err);
@@ -206,7 +206,7 @@ static void promote(struct tt_node *node)
     } else if (member->role == TT_ROLE_STANDBY) {
         catch_up_begin(node);
     } else {
-        change->asked_ms = node->now_ms;
+        change->probed_ms = node->now_ms;
         node_send_info(node, change->member.id, true);
         tt_sm_move(&change->sm, CHANGE_PROBING);
     }
@@ -223,24 +223,24 @@ static uint64_t furthest_voter(struct tt_node *node)
     uint64_t best = 0;
     for (size_t i = 0; i < node->membership.count; i++) {
         const struct tt_member *member = &node->membership.members[i];
-        bool possible = member->role == TT_ROLE_VOTER && member->id != node->config.id &&
+        bool is_eligible = member->role == TT_ROLE_VOTER && member->id != node->config.id &&
                         node_peer_recent(node, member->id);
-        if (possible && (best == 0 || match_of(node, member->id) > match_of(node, best))) {
+        if (is_eligible && (best == 0 || match_of(node, member->id) > match_of(node, best))) {
             best = member->id;
         }
     }
     return best;
 }
 
-static void hand_over(struct tt_node *node, uint64_t to)
+static void request_transfer(struct tt_node *node, uint64_t to)
 {
     struct raft_event event = {.type = RAFT_TRANSFER};
     event.transfer.server_id = to;
-    int refusal = 0;
+    int rejection = 0;
     node->change.tries++;
     tt_sm_move(&node->change.sm, CHANGE_TRANSFERRING);
-    if (!node_step(node, &event, &refusal) && node_alive(node)) {
-        end_with(node, TT_EUNAVAILABLE, raft_strerror(refusal));
+    if (!node_step(node, &event, &rejection) && node_alive(node)) {
+        end_with(node, TT_EUNAVAILABLE, raft_strerror(rejection));
     }
 }
 
@@ -254,7 +254,7 @@ static void draining_turn(struct tt_node *node)
     }
     uint64_t match = match_of(node, to);
     if (match >= node->last_index) {
-        hand_over(node, to);
+        request_transfer(node, to);
     } else if (change->held_ms == 0 && node->last_index - match <= CHANGE_TRANSFER_LAG) {
         change->held_ms = node->now_ms;
     } else if (change->held_ms != 0 &&
@@ -465,9 +465,9 @@ static void probing_turn(struct tt_node *node)
 {
     struct membership_op *change = &node->change;
     const struct node_peer *peer = node_peer_find(node, change->member.id);
-    if (peer && peer->info_ms > change->asked_ms) {
+    if (peer && peer->info_ms > change->probed_ms) {
         promote_step(node, TT_ROLE_STANDBY); /* it is reachable and has the expected identity */
-    } else if ((node->now_ms - change->asked_ms) % PROBE_RETRY_MS >= PROBE_RETRY_MS / 2) {
+    } else if ((node->now_ms - change->probed_ms) % PROBE_RETRY_MS >= PROBE_RETRY_MS / 2) {
         node_send_info(node, change->member.id, true);
     }
 }

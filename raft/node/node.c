@@ -73,7 +73,7 @@ uint64_t node_core_time(const struct tt_node *node)
     return node->now_ms + node->core_ahead_ms;
 }
 
-static void answer_all(struct tt_node *node)
+static void complete_all_ops(struct tt_node *node)
 {
     proposals_stop(node);
     read_index_stop(node);
@@ -86,11 +86,11 @@ void node_fault(struct tt_node *node, const struct tt_err *err)
         return;
     }
     tt_sm_move(&node->sm, NODE_FAULTED);
-    bool led = node->ready;
+    bool was_leading = node->ready;
     node->ready = false;
     node->lead_term = 0;
-    answer_all(node);
-    if (led) {
+    complete_all_ops(node);
+    if (was_leading) {
         node->config.io.leading(node->config.io.ctx, 0);
     }
     node->config.io.fault(node->config.io.ctx, err);
@@ -120,7 +120,7 @@ struct node_peer *node_peer(struct tt_node *node, uint64_t id)
         struct node_peer *slot = &node->peers[i];
         bool reusable = slot->id == 0 ||
                         (!node_member(node, slot->id) && !slot->reading && !slot->stream.snapshot);
-        if (reusable && (!peer || slot->heard_ms < peer->heard_ms)) {
+        if (reusable && (!peer || slot->last_contact_ms < peer->last_contact_ms)) {
             peer = slot;
         }
     }
@@ -139,8 +139,8 @@ bool node_peer_recent(const struct tt_node *node, uint64_t id)
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
         const struct node_peer *peer = &node->peers[i];
         if (peer->id == id) {
-            return peer->heard_ms != 0 &&
-                   node->now_ms - peer->heard_ms < 2 * (uint64_t)node->config.election_timeout_ms;
+            return peer->last_contact_ms != 0 &&
+                   node->now_ms - peer->last_contact_ms < 2 * (uint64_t)node->config.election_timeout_ms;
         }
     }
     return false;
@@ -236,12 +236,12 @@ void tt_node_stop(struct tt_node *node)
     if (tt_sm_state(&node->sm) == NODE_STOPPED) {
         return;
     }
-    bool led = node->ready;
+    bool was_leading = node->ready;
     node->ready = false;
     node->lead_term = 0;
-    answer_all(node);
+    complete_all_ops(node);
     tt_sm_move(&node->sm, NODE_STOPPED);
-    if (led) {
+    if (was_leading) {
         node->config.io.leading(node->config.io.ctx, 0);
     }
     node_out_flush(node, true);
@@ -302,7 +302,7 @@ void tt_node_receive(struct tt_node *node, uint64_t peer_id, struct tt_bytes *fr
     struct node_peer *peer = member ? node_peer(node, peer_id) : NULL;
     int r = peer ? peer_decode(node->cluster, frame, &message, &attachment, &err)
                  : TT_FAIL(&err, TT_EFORBIDDEN, "the sender is not a member");
-    if (r == 0 && !node_may_say(node, peer_id, message)) {
+    if (r == 0 && !node_may_send(node, peer_id, message)) {
         r = TT_FAIL(&err, TT_EFORBIDDEN, "message type %d is not allowed for the sender's role",
                     (int)message->body_case);
     }
@@ -312,7 +312,7 @@ void tt_node_receive(struct tt_node *node, uint64_t peer_id, struct tt_bytes *fr
         r = TT_FAIL(&err, TT_ECONFLICT, "this server's or the sender's disk was rolled back");
     }
     if (r == 0) {
-        peer->heard_ms = node->now_ms;
+        peer->last_contact_ms = node->now_ms;
         node_receive(node, peer, message, &attachment);
     } else {
         node->stats.frame_dropped_count++;

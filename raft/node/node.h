@@ -30,7 +30,7 @@ enum {
     TT_NODE_OPS_MAX = 16384,                    /* proposals queued or in flight */
     TT_NODE_OPS_BYTES_MAX = 64 << 20,           /* total size of their commands */
     TT_NODE_READS_MAX = 16384,                  /* pending linearizable reads */
-    TT_NODE_SNAPSHOT_PIECE_SIZE = 512 << 10,    /* bytes of a snapshot per message */
+    TT_NODE_SNAPSHOT_CHUNK_SIZE = 512 << 10,    /* bytes of a snapshot per message */
 };
 
 /* Snapshot metadata. Self-contained, so it can be copied freely. */
@@ -108,7 +108,7 @@ struct tt_node_snapshots {
      * verifies the size and hash and makes the file durable. Takes the reference. Completes with
      * tt_node_snapshot_staged. */
     void (*stage)(void *ctx, const struct tt_node_snapshot *meta, uint64_t offset,
-                  struct tt_bytes *piece);
+                  struct tt_bytes *chunk);
     /* Replaces the state machine's state with the staged file, which becomes the server's snapshot.
      * Completes with tt_node_snapshot_installed. */
     void (*install)(void *ctx, const struct tt_node_snapshot *meta);
@@ -185,7 +185,7 @@ void tt_node_peer_reachable(struct tt_node *node, uint64_t peer_id);
 void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id);
 /* Handles an authenticated member's report that the configuration committed at `index` excludes
  * this server. Ignores the report if a newer known configuration includes it. */
-void tt_node_hear_removed(struct tt_node *node, uint64_t index);
+void tt_node_report_removed(struct tt_node *node, uint64_t index);
 void tt_node_disk_free(struct tt_node *node, uint64_t free_bytes); /* call about once a second (rule 8) */
 /* Returns the voter to transfer leadership to because this server is low on disk space, or 0. */
 uint64_t tt_node_successor(const struct tt_node *node);
@@ -203,8 +203,8 @@ void tt_node_turn(struct tt_node *node);
 void tt_node_snapshot_taken(struct tt_node *node, const struct tt_node_snapshot *meta, int code);
 /* Completes tt_node_snapshots.read. Takes the reference on `chunk`, which is NULL if the read
  * failed. */
-void tt_node_snapshot_piece(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
-                            struct tt_bytes *piece);
+void tt_node_snapshot_chunk(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
+                            struct tt_bytes *chunk);
 /* Completes tt_node_snapshots.stage. `offset` is the end of the staged chunk. */
 void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offset, int code);
 void tt_node_snapshot_installed(struct tt_node *node, uint64_t index, int code);

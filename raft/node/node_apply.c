@@ -148,18 +148,18 @@ static bool apply_entry(struct tt_node *node, const struct tt_wal_entry *entry)
 
 /* Returns the last index that all members are known to have, or 0 if this server is not the leader.
  * Excludes the last applied entry, whose term is needed to announce the commit. */
-static uint64_t settled_index(const struct tt_node *node)
+static uint64_t replicated_index(const struct tt_node *node)
 {
-    uint64_t settled =
+    uint64_t replicated =
         node->lead_term != 0 && node->applied_index > 0 ? node->applied_index - 1 : 0;
-    for (size_t i = 0; settled > 0 && i < node->membership.count; i++) {
+    for (size_t i = 0; replicated > 0 && i < node->membership.count; i++) {
         raft_index match = 0;
         if (node->membership.members[i].id != node->config.id) {
             int r = raft_match_index(&node->raft, node->membership.members[i].id, &match);
-            settled = r == 0 ? tt_u64_min(settled, match) : 0;
+            replicated = r == 0 ? tt_u64_min(replicated, match) : 0;
         }
     }
-    return settled;
+    return replicated;
 }
 
 static void publish(struct tt_node *node)
@@ -170,7 +170,7 @@ static void publish(struct tt_node *node)
     node->config.fsm.publish(node->config.fsm.ctx, node->applied_index);
     node->published_index = node->applied_index;
     tt_wal_cache_pin(node->cache, tt_u64_min(node->applied_index, node->raft.last_stored));
-    tt_wal_cache_settle(node->cache, settled_index(node));
+    tt_wal_cache_set_replicated(node->cache, replicated_index(node));
     proposals_published(node);
     read_index_published(node);
 }
@@ -206,7 +206,7 @@ static size_t hash_votes(const struct tt_node *node, uint64_t index, uint64_t ha
     return votes;
 }
 
-static void hash_contradicted(struct tt_node *node, uint64_t index)
+static void fail_diverged(struct tt_node *node, uint64_t index)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -218,7 +218,7 @@ static void hash_contradicted(struct tt_node *node, uint64_t index)
 
 /* Compares the local hash at `index` with the peers' hashes. Either may arrive first: a lagging
  * member receives the peers' hashes before it computes its own. */
-static void hash_judge(struct tt_node *node, uint64_t index)
+static void hash_compare(struct tt_node *node, uint64_t index)
 {
     size_t at = 0;
     while (at < NODE_HASHES_MAX && node->own_hash_index[at] != index) {
@@ -238,7 +238,7 @@ static void hash_judge(struct tt_node *node, uint64_t index)
                "another member's state hash differs from this one's: the member that disagrees with the quorum will stop (docs/ops/recovery.md)",
                TT_F_U64("index", index), TT_F_U64("peer", peer->id));
         if (hash_votes(node, index, peer->hash, own) > voters / 2) {
-            hash_contradicted(node, index);
+            fail_diverged(node, index);
         }
     }
 }
@@ -263,7 +263,7 @@ void node_apply(struct tt_node *node)
     node->apply_more = may_apply(node) && !node->apply_reading;
     publish(node);
     if (node->own_hash_index[0] != hashed) {
-        hash_judge(node, node->own_hash_index[0]);
+        hash_compare(node, node->own_hash_index[0]);
     }
 }
 
@@ -282,7 +282,7 @@ void node_apply_read_done(struct tt_node *node, const struct tt_wal_entry *entri
     }
     publish(node);
     if (node->own_hash_index[0] != hashed) {
-        hash_judge(node, node->own_hash_index[0]);
+        hash_compare(node, node->own_hash_index[0]);
     }
 }
 
@@ -290,7 +290,7 @@ void node_hash_received(struct tt_node *node, struct node_peer *peer, uint64_t i
 {
     peer->hash_index = index;
     peer->hash = hash;
-    hash_judge(node, index);
+    hash_compare(node, index);
 }
 
 void node_hash_turn(struct tt_node *node)

@@ -25,7 +25,7 @@ static void refresh(struct tt_node *node)
 
 /* Publishes the committed configuration. Frames from servers that it excludes are dropped from now
  * on. */
-static void note_committed(struct tt_node *node)
+static void publish_committed(struct tt_node *node)
 {
     const struct node_config_entry *committed = &node->config_committed;
     if (committed->bytes &&
@@ -34,11 +34,11 @@ static void note_committed(struct tt_node *node)
     }
 }
 
-void tt_node_hear_removed(struct tt_node *node, uint64_t index)
+void tt_node_report_removed(struct tt_node *node, uint64_t index)
 {
-    bool is_known_better =
+    bool is_stale =
         index <= node->known_index && tt_membership_get(&node->known, node->config.id) != NULL;
-    if (node->removed_index != 0 || index == 0 || is_known_better) {
+    if (node->removed_index != 0 || index == 0 || is_stale) {
         return;
     }
     node->removed_index = index;
@@ -61,7 +61,7 @@ void node_config_push(struct tt_node *node, uint64_t index, struct tt_bytes *pay
         memmove(&node->configs[0], &node->configs[1],
                 (NODE_CONFIGS_MAX - 1) * sizeof node->configs[0]);
         node->config_count--;
-        note_committed(node);
+        publish_committed(node);
     }
     node->configs[node->config_count++] =
         (struct node_config_entry){.index = index, .bytes = tt_bytes_slice(payload, 0, config.len)};
@@ -90,7 +90,7 @@ void node_config_set(struct tt_node *node, uint64_t index, struct tt_bytes *byte
     node->config_committed =
         (struct node_config_entry){.index = index, .bytes = bytes ? tt_bytes_ref(bytes) : NULL};
     refresh(node);
-    note_committed(node);
+    publish_committed(node);
 }
 
 void node_config_fini(struct tt_node *node)
@@ -110,7 +110,7 @@ void node_config_commit(struct tt_node *node, uint64_t index)
         node->config_committed = node->configs[0];
         node->config_count--;
         memmove(&node->configs[0], &node->configs[1], node->config_count * sizeof node->configs[0]);
-        note_committed(node);
+        publish_committed(node);
         if (NODE_FAULT(node, config_not_fed)) {
             continue;
         }

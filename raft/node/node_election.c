@@ -17,7 +17,7 @@
 
 enum {
     EARLY_START_MS = 100, /* after a start: time to connect and receive a heartbeat */
-    EARLY_DOUBT_MS = 10,  /* added to the heartbeat interval */
+    EARLY_GRACE_MS = 10,  /* added to the heartbeat interval */
     EARLY_TURN_MS = 60,
     EARLY_JITTER_MS = 15,
     EARLY_TRIES = 3,
@@ -25,7 +25,7 @@ enum {
 };
 
 /* Returns the number of voters, excluding the leader, that rank before this server. */
-static uint64_t turn_of(const struct tt_node *node, uint64_t leader_id)
+static uint64_t rank_of(const struct tt_node *node, uint64_t leader_id)
 {
     uint64_t before = 0;
     for (size_t i = 0; i < node->membership.count; i++) {
@@ -42,7 +42,7 @@ static void begin(struct tt_node *node, uint64_t leader_id, uint64_t delay_ms)
     node->early.leader_id = leader_id;
     node->early.since_ms = node->now_ms;
     node->early.tries = EARLY_TRIES;
-    node->early.at_ms = node->now_ms + delay_ms + turn_of(node, leader_id) * EARLY_TURN_MS +
+    node->early.at_ms = node->now_ms + delay_ms + rank_of(node, leader_id) * EARLY_TURN_MS +
                         tt_rng_below(&node->rng, EARLY_JITTER_MS);
 }
 
@@ -64,19 +64,19 @@ void tt_node_peer_absent(struct tt_node *node, uint64_t peer_id)
     }
     TT_LOG(TT_LOG_INFO, "raft", "the leader's process has exited", TT_F_U64("peer", peer_id));
     /* Give a leader that is still alive time to send its next heartbeat. */
-    begin(node, peer_id, node->config.heartbeat_ms + EARLY_DOUBT_MS);
+    begin(node, peer_id, node->config.heartbeat_ms + EARLY_GRACE_MS);
 }
 
 /* Reports whether the early election is unnecessary: a leader exists, this server has voted for
  * another, or the old leader has responded. */
-static bool settled(struct tt_node *node)
+static bool is_resolved(struct tt_node *node)
 {
     uint64_t leader_id = node->early.leader_id;
     const struct node_peer *peer = leader_id != 0 ? node_peer_find(node, leader_id) : NULL;
     enum raft_state state = raft_state(&node->raft);
     bool waits =
         state == RAFT_CANDIDATE || (state == RAFT_FOLLOWER && node_leader(node) == leader_id);
-    return !waits || (peer != NULL && peer->heard_ms > node->early.since_ms);
+    return !waits || (peer != NULL && peer->last_contact_ms > node->early.since_ms);
 }
 
 bool node_early_election_tick(struct tt_node *node)
@@ -86,7 +86,7 @@ bool node_early_election_tick(struct tt_node *node)
         return false;
     }
     early->at_ms = 0;
-    if (settled(node) || early->tries == 0) {
+    if (is_resolved(node) || early->tries == 0) {
         return false;
     }
     early->tries--;

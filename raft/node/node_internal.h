@@ -49,7 +49,7 @@ enum {
     NODE_INFO_INTERVAL_MS = 2000,
     NODE_READ_SIZE_MAX = 4 << 20,
     NODE_STREAM_RETRY_MS = 1000,
-    NODE_STREAM_GIVE_UP_MS = 10000,
+    NODE_STREAM_TIMEOUT_MS = 10000,
 };
 
 enum node_state {
@@ -69,7 +69,7 @@ struct node_stream {
     uint64_t offset;                   /* offset of the next chunk to read or be acknowledged */
     uint64_t active_ms;                /* time of the peer's last response */
     uint64_t sent_ms;                  /* time of the last frame sent, for retries */
-    uint32_t begun;                    /* how often the transfer started from offset 0 */
+    uint32_t start_count;                    /* how often the transfer started from offset 0 */
 };
 
 struct node_peer {
@@ -79,7 +79,7 @@ struct node_peer {
     uint64_t matched_term;    /* the term in which matched and commit_sent are valid */
     uint64_t commit_sent;     /* highest commit index sent in matched_term */
     bool reading;             /* a log read for this peer is in flight */
-    uint64_t heard_ms;        /* time of its last frame; 0 = never */
+    uint64_t last_contact_ms;        /* time of its last frame; 0 = never */
     uint64_t info_ms;         /* time of its last MemberInfo; 0 = never */
     uint64_t info_last_index; /* from MemberInfo: its last log index */
     uint32_t feature_level;   /* from MemberInfo: highest supported level; 0 = unknown */
@@ -99,7 +99,7 @@ struct node_write {
     uint64_t valid_last;   /* APPEND: last index not truncated since this write (rule 2) */
     uint64_t peer_id;      /* READ: destination peer; 0 = for apply */
     uint64_t prev_term;    /* READ for a peer: term of the preceding entry */
-    uint64_t want;         /* READ: number of entries requested */
+    uint64_t entry_limit;         /* READ: number of entries requested */
     struct tt_wal_snapshot snapshot; /* SNAPSHOT, INSTALL: what req.snapshot points to */
     struct tt_err err;               /* what req.err points to */
     struct tt_wal_entry entries[];   /* APPEND: references; READ: output buffer */
@@ -214,7 +214,7 @@ struct tt_node {
 
     struct tt_marks marks; /* the peers' watermarks */
     uint64_t own_stored;   /* last durable index, as reported to peers */
-    uint64_t own_kept;     /* last durable and committed index, as reported; only grows */
+    uint64_t own_committed;     /* last durable and committed index, as reported; only grows */
     struct node_peer peers[NODE_PEERS_MAX]; /* unordered; slots of non-members are reused */
     uint64_t disk_free;                     /* bytes; UINT64_MAX until first reported */
 
@@ -231,7 +231,7 @@ struct tt_node {
     uint64_t staging_term;                    /* latest term in which the peer sent it */
     uint64_t staging_offset;                  /* next expected offset */
     uint64_t staged_size;                     /* staged bytes on disk, which the next transfer replaces */
-    uint64_t refused_index;                   /* last snapshot rejected for lack of disk space */
+    uint64_t rejected_index;                   /* last snapshot rejected for lack of disk space */
     bool stage_busy;                          /* a stage call is in flight */
     struct raft_snapshot_metadata installing; /* the core's metadata, during NODE_INSTALLING */
     unsigned install_parts;           /* unfinished halves of the install: state machine, log */

@@ -70,7 +70,7 @@ static void read_done(struct tt_node *node, struct node_write *write)
         return; /* equivalent to a lost message */
     }
     const struct tt_wal_entry *entries[NODE_FEED_MAX];
-    size_t count = tt_size_min(req->read_count, tt_size_min(write->want, NODE_FEED_MAX));
+    size_t count = tt_size_min(req->read_count, tt_size_min(write->entry_limit, NODE_FEED_MAX));
     for (size_t i = 0; i < count; i++) {
         entries[i] = &write->entries[i];
     }
@@ -244,7 +244,7 @@ void node_log_read(struct tt_node *node, uint64_t peer_id, uint64_t first, uint6
     struct node_write *write = write_new(node, TT_WAL_OP_READ, TT_WAL_READ_COUNT_MAX);
     write->peer_id = peer_id;
     write->first = first;
-    write->want = count;
+    write->entry_limit = count;
     write->prev_term = prev_term;
     write->req.term = node->lead_term;
     write->req.first_index = first;

@@ -21,27 +21,27 @@ static uint64_t ballot(const struct tt_node *node)
 
 /* Updates the indexes reported to peers. Keeps the old values during a snapshot install, when the
  * core has no log but the disk still has the old one. */
-static void look(struct tt_node *node)
+static void refresh_own_indexes(struct tt_node *node)
 {
     if (tt_sm_state(&node->sm) == NODE_RUNNING) {
         node->own_stored = node->raft.last_stored;
-        node->own_kept =
-            tt_u64_max(node->own_kept, tt_u64_min(node->commit_index, node->own_stored));
+        node->own_committed =
+            tt_u64_max(node->own_committed, tt_u64_min(node->commit_index, node->own_stored));
     }
 }
 
-void node_marks_tell(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message)
+void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message)
 {
     const struct tt_mark *mark = tt_marks_find(&node->marks, peer_id);
-    look(node);
+    refresh_own_indexes(node);
     message->ballot = ballot(node);
     message->stored = node->own_stored;
-    message->kept = node->own_kept;
+    message->kept = node->own_committed;
     message->observed_ballot = mark ? mark->ballot : 0;
     message->observed_kept = mark ? mark->index : 0;
 }
 
-static void end_forgetful(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message)
+static void fail_rolled_back(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -67,18 +67,18 @@ static bool is_member(const void *ctx, uint64_t member_id)
 
 bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message)
 {
-    bool look_away = NODE_FAULT(node, old_disk_unseen);
-    look(node);
-    if (!look_away &&
+    bool skip_checks = NODE_FAULT(node, old_disk_unseen);
+    refresh_own_indexes(node);
+    if (!skip_checks &&
         (message->observed_ballot > ballot(node) || message->observed_kept > node->own_stored)) {
-        end_forgetful(node, peer_id, message);
+        fail_rolled_back(node, peer_id, message);
         return false;
     }
-    if (!look_away && is_behind(tt_marks_find(&node->marks, peer_id), message)) {
+    if (!skip_checks && is_behind(tt_marks_find(&node->marks, peer_id), message)) {
         return false;
     }
-    const struct tt_mark now = {peer_id, message->ballot, message->kept};
-    tt_marks_raise(&node->marks, &now, is_member, node);
+    const struct tt_mark reported = {peer_id, message->ballot, message->kept};
+    tt_marks_raise(&node->marks, &reported, is_member, node);
     return true;
 }
 

@@ -56,7 +56,7 @@ bool tt_node_is_member(const struct tt_node *node, uint64_t id, const char *name
     return member != NULL && strcmp(member->name, name) == 0;
 }
 
-bool node_may_say(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message)
+bool node_may_send(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message)
 {
     const struct tt_member *member = node_member(node, id);
     if (!member) {
@@ -114,12 +114,12 @@ bool node_members_committed(struct tt_node *node, uint64_t index, struct tt_str 
     return true;
 }
 
-void node_members_told(struct tt_node *node, struct node_peer *peer,
+void node_members_read_info(struct tt_node *node, struct node_peer *peer,
                        const Tt__Peer__MemberInfo *info)
 {
-    const struct tt_member *teller = node_member(node, peer->id);
+    const struct tt_member *sender = node_member(node, peer->id);
     peer->known_index = info->known_index;
-    if (!teller || teller->role == TT_ROLE_SPARE || info->known.len == 0 ||
+    if (!sender || sender->role == TT_ROLE_SPARE || info->known.len == 0 ||
         info->known_index <= node->known_index) {
         return;
     }
@@ -131,7 +131,7 @@ void node_members_told(struct tt_node *node, struct node_peer *peer,
     }
 }
 
-struct tt_bytes *node_members_tell(struct tt_node *node, uint64_t peer_id,
+struct tt_bytes *node_members_fill_info(struct tt_node *node, uint64_t peer_id,
                                    Tt__Peer__MemberInfo *info)
 {
     const struct node_peer *peer = node_peer_find(node, peer_id);

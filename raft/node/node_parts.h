@@ -26,7 +26,7 @@ void node_open_core(struct tt_node *node); /* RAFT_START */
 void node_start_fini(struct tt_node *node);
 /* node_step.c. The core may reject only SUBMIT and TRANSFER; for other events, false means that the
  * node has faulted. */
-bool node_step(struct tt_node *node, struct raft_event *event, int *ret_refusal);
+bool node_step(struct tt_node *node, struct raft_event *event, int *ret_rejection);
 bool node_submit(struct tt_node *node, enum raft_entry_type type, struct tt_bytes *payload,
                  uint64_t *ret_index);
 void node_settle_leadership(struct tt_node *node);
@@ -50,22 +50,22 @@ void node_config_fini(struct tt_node *node);
 /* node_members.c */
 const struct tt_member *node_member(const struct tt_node *node, uint64_t id); /* NULL: not a member */
 /* Reports whether the sender's current role permits this message. */
-bool node_may_say(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message);
+bool node_may_send(const struct tt_node *node, uint64_t id, const Tt__Peer__Message *message);
 void node_members_changed(struct tt_node *node); /* notifies the transport */
 /* Records a committed configuration. Returns false if it is invalid or a newer one is known. */
 bool node_members_committed(struct tt_node *node, uint64_t index, struct tt_str config);
-void node_members_told(struct tt_node *node, struct node_peer *peer,
+void node_members_read_info(struct tt_node *node, struct node_peer *peer,
                        const Tt__Peer__MemberInfo *info);
 /* Adds the newest committed configuration to `info` if the peer lacks it. Returns the bytes that
  * `info` then points to, which the caller releases, or NULL. */
-struct tt_bytes *node_members_tell(struct tt_node *node, uint64_t peer_id,
+struct tt_bytes *node_members_fill_info(struct tt_node *node, uint64_t peer_id,
                                    Tt__Peer__MemberInfo *info);
 /* node_send.c */
 void node_send(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
 /* Sends a message with an attachment, whose sizes the message lists. Takes references on the
  * payloads. */
 void node_send_with(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message,
-                    struct tt_bytes *const *pieces, size_t count);
+                    struct tt_bytes *const *payloads, size_t count);
 void node_send_raft(struct tt_node *node, const struct raft_message *message);
 void node_send_entries(struct tt_node *node, uint64_t peer_id, uint64_t first, uint64_t prev_term,
                        const struct tt_wal_entry *const *entries, size_t count);
@@ -81,7 +81,7 @@ int node_space_check(const struct tt_node *node, struct tt_str command); /* 0 or
 /* Reports whether the disk has space for the rest of a snapshot of `file_size` bytes. */
 bool node_space_snapshot(const struct tt_node *node, uint64_t file_size);
 /* node_marks.c */
-void node_marks_tell(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
+void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message);
 /* Checks a frame against the watermarks. Returns false if it must be dropped; the node may also
  * have faulted. */
 bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message);
@@ -112,7 +112,7 @@ void node_snapshot_send(struct tt_node *node, uint64_t peer_id); /* requested by
 void node_snapshot_receive(struct tt_node *node, struct node_peer *peer,
                            const Tt__Peer__Message *message, struct peer_attachment *attachment);
 void node_stream_turn(struct tt_node *node);
-void node_stream_want(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
+void node_stream_request(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
                       bool done);
 void node_stream_reset(struct node_peer *peer);
 

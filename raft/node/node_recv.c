@@ -40,7 +40,7 @@ static bool feed_part(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Ap
     }
     for (size_t i = from; i < to; i++) {
         const Tt__Peer__Entry *entry = wire->entries[i];
-        struct tt_bytes *payload = peer_piece_keep(attachment, entry->size);
+        struct tt_bytes *payload = peer_payload_keep(attachment, entry->size);
         node->feed_payload[i - from] = payload;
         node->feed[i - from] = (struct raft_entry){
             .term = entry->term,
@@ -73,7 +73,7 @@ static uint64_t term_at(const struct raft_trail *trail, uint64_t index)
  * to the new one, any earlier configuration is committed regardless of the commit index, because a
  * leader may not append a new one before that. The core tracks only one uncommitted configuration;
  * if notified too late, it was observed to revert past both when the newer one is truncated. */
-static void settle_configs(struct tt_node *node, const Tt__Peer__AppendEntries *wire, size_t from)
+static void commit_earlier_configs(struct tt_node *node, const Tt__Peer__AppendEntries *wire, size_t from)
 {
     uint64_t prev_index = wire->prev_log_index + from;
     uint64_t prev_term = from > 0 ? wire->entries[from - 1]->term : wire->prev_log_term;
@@ -100,7 +100,7 @@ static void feed_heartbeat(struct tt_node *node, uint64_t peer_id,
 }
 
 /* Acknowledges a message whose entries have all been applied already. */
-static void feed_known(struct tt_node *node, uint64_t peer_id, const Tt__Peer__AppendEntries *wire)
+static void feed_applied(struct tt_node *node, uint64_t peer_id, const Tt__Peer__AppendEntries *wire)
 {
     struct raft_message message = {.type = RAFT_APPEND_ENTRIES, .server_id = peer_id};
     message.append_entries.term = wire->term;
@@ -119,12 +119,12 @@ static void receive_append_entries(struct tt_node *node, uint64_t peer_id,
     if (tt_sm_state(&node->sm) == NODE_RUNNING && wire->prev_log_index < node->applied_index) {
         uint64_t known = node->applied_index - wire->prev_log_index;
         if (known >= wire->n_entries) {
-            feed_known(node, peer_id, wire);
+            feed_applied(node, peer_id, wire);
             return;
         }
         from = (size_t)known;
         for (size_t i = 0; i < from; i++) {
-            peer_piece_skip(attachment, wire->entries[i]->size);
+            peer_payload_skip(attachment, wire->entries[i]->size);
         }
     }
     if (node_space_full(node) && from < wire->n_entries) {
@@ -137,7 +137,7 @@ static void receive_append_entries(struct tt_node *node, uint64_t peer_id,
                (wire->entries[to]->type != RAFT_CHANGE || NODE_FAULT(node, split_not_at_change))) {
             to++;
         }
-        settle_configs(node, wire, from);
+        commit_earlier_configs(node, wire, from);
         if (!node_alive(node) || !feed_part(node, peer_id, wire, attachment, from, to)) {
             return;
         }
@@ -147,7 +147,7 @@ static void receive_append_entries(struct tt_node *node, uint64_t peer_id,
 
 /* Records the sender of entries in the current term as its confirmed leader. The core's own leader
  * field may be stale, because voting in a newer term does not clear it. */
-static void note_leader(struct tt_node *node, uint64_t peer_id, uint64_t term)
+static void confirm_leader(struct tt_node *node, uint64_t peer_id, uint64_t term)
 {
     if (node_leader(node) == peer_id && raft_current_term(&node->raft) == term) {
         node->led_by = peer_id;
@@ -184,7 +184,7 @@ static struct raft_server *standby_self(struct tt_node *node)
 
 /* Reports whether the known leader is now a candidate or has been unreachable. A standby's core
  * never forgets a leader, because its timer starts no elections. */
-static bool leader_gone(struct tt_node *node, uint64_t candidate_id)
+static bool leader_is_lost(struct tt_node *node, uint64_t candidate_id)
 {
     uint64_t leader = node_leader(node);
     return leader == candidate_id || !node_peer_recent(node, leader);
@@ -208,7 +208,7 @@ static void receive_request_vote(struct tt_node *node, uint64_t peer_id,
     message.request_vote.pre_vote = wire->pre_vote;
     if (standby) {
         standby->role = RAFT_VOTER;
-        message.request_vote.disrupt_leader = wire->disrupt_leader || leader_gone(node, peer_id);
+        message.request_vote.disrupt_leader = wire->disrupt_leader || leader_is_lost(node, peer_id);
     }
     (void)feed_message(node, &message);
     if (standby) {
@@ -255,7 +255,7 @@ static bool receive_raft(struct tt_node *node, struct node_peer *peer,
     switch ((int)message->body_case) {
     case TT__PEER__MESSAGE__BODY_APPEND_ENTRIES:
         receive_append_entries(node, peer->id, message->append_entries, attachment);
-        note_leader(node, peer->id, message->append_entries->term);
+        confirm_leader(node, peer->id, message->append_entries->term);
         return true;
     case TT__PEER__MESSAGE__BODY_APPEND_ENTRIES_RESULT:
         receive_append_entries_result(node, peer, message->append_entries_result);
@@ -285,7 +285,7 @@ void node_send_info(struct tt_node *node, uint64_t peer_id, bool reply_wanted)
     info.applied_index = node->applied_index;
     info.reply_wanted = reply_wanted;
     info.feature_level = node->config.feature_level;
-    struct tt_bytes *known = node_members_tell(node, peer_id, &info);
+    struct tt_bytes *known = node_members_fill_info(node, peer_id, &info);
     message.body_case = TT__PEER__MESSAGE__BODY_MEMBER_INFO;
     message.member_info = &info;
     node_send(node, peer_id, &message);
@@ -299,7 +299,7 @@ static void receive_info(struct tt_node *node, struct node_peer *peer,
     peer->info_last_index = info->last_index;
     peer->feature_level = info->feature_level;
     memcpy(peer->api_address, info->api_address, strlen(info->api_address) + 1);
-    node_members_told(node, peer, info);
+    node_members_read_info(node, peer, info);
     if (info->reply_wanted) {
         node_send_info(node, peer->id, false);
     }
@@ -319,10 +319,10 @@ void node_receive(struct tt_node *node, struct node_peer *peer, const Tt__Peer__
         read_index_ack(node, peer->id, message->read_probe_reply);
         break;
     case TT__PEER__MESSAGE__BODY_READ_INDEX:
-        read_index_question(node, peer->id, message->read_index);
+        read_index_request(node, peer->id, message->read_index);
         break;
     case TT__PEER__MESSAGE__BODY_READ_INDEX_REPLY:
-        read_index_answer(node, message->read_index_reply);
+        read_index_reply(node, message->read_index_reply);
         break;
     case TT__PEER__MESSAGE__BODY_FORWARD:
         proposals_forward_received(node, peer->id, message->forward, attachment);

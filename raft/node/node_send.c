@@ -19,17 +19,17 @@ void node_send(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *messag
 }
 
 void node_send_with(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message,
-                    struct tt_bytes *const *pieces, size_t count)
+                    struct tt_bytes *const *payloads, size_t count)
 {
-    TT_ASSERT(count <= PEER_PIECES_MAX);
+    TT_ASSERT(count <= PEER_PAYLOADS_MAX);
     struct node_out *out = tt_xcalloc(1, sizeof *out + (1 + count) * sizeof out->parts[0]);
     out->kind = OUT_FRAME;
     out->peer_id = peer_id;
     out->bulk = message->body_case == TT__PEER__MESSAGE__BODY_SNAPSHOT_PIECE;
-    node_marks_tell(node, peer_id, message);
+    node_marks_attach(node, peer_id, message);
     out->parts[out->part_count++] = peer_encode(node->cluster, message);
     for (size_t i = 0; i < count; i++) {
-        out->parts[out->part_count++] = tt_bytes_ref(pieces[i]);
+        out->parts[out->part_count++] = tt_bytes_ref(payloads[i]);
     }
     out_push(node, out);
 }

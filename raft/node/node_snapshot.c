@@ -57,13 +57,13 @@ uint64_t node_snapshot_due_size(const struct tt_node *node)
 static bool due(const struct tt_node *node)
 {
     uint64_t due_size = node_snapshot_due_size(node);
-    bool waits = burst_is_waited_for(&node->burst, node->log_bytes, due_size, node->disk_free);
-    bool by_itself = node->snapshot_renew || (node->log_bytes >= due_size && !waits);
+    bool is_deferred = burst_defers_snapshot(&node->burst, node->log_bytes, due_size, node->disk_free);
+    bool is_automatic = node->snapshot_renew || (node->log_bytes >= due_size && !is_deferred);
     /* Wait until the log records the previous snapshot, so that retention never deletes the
      * recorded file. */
-    bool settled = node->snapshot_logged == node->snapshot->index;
-    bool wanted = node->snapshot_op || (by_itself && node->now_ms >= node->snapshot_retry_ms);
-    return wanted && settled && node->applied_index > node->snapshot->index;
+    bool is_recorded = node->snapshot_logged == node->snapshot->index;
+    bool is_requested = node->snapshot_op || (is_automatic && node->now_ms >= node->snapshot_retry_ms);
+    return is_requested && is_recorded && node->applied_index > node->snapshot->index;
 }
 
 static void take(struct tt_node *node)
@@ -110,7 +110,7 @@ static void renew_turn(struct tt_node *node)
 void node_snapshot_turn(struct tt_node *node)
 {
     renew_turn(node);
-    burst_see(&node->burst, node->now_ms, node->log_bytes);
+    burst_sample(&node->burst, node->now_ms, node->log_bytes);
     if (tt_sm_state(&node->sm) == NODE_RUNNING && !node->taking && due(node)) {
         take(node);
     } else {
@@ -206,7 +206,7 @@ void node_snapshot_staged(struct tt_node *node)
     struct raft_event event = {.type = RAFT_RECEIVE};
     event.receive.message = &message;
     if (node_step(node, &event, NULL) && tt_sm_state(&node->sm) != NODE_INSTALLING) {
-        node_stream_want(node, node->staging_peer, meta->index, meta->file_size, true);
+        node_stream_request(node, node->staging_peer, meta->index, meta->file_size, true);
         staging_drop(node);
     }
 }
@@ -251,7 +251,7 @@ static void installed(struct tt_node *node)
     uint64_t peer_id = node->staging_peer;
     staging_drop(node);
     if (node_step(node, &event, NULL)) {
-        node_stream_want(node, peer_id, index, size, true);
+        node_stream_request(node, peer_id, index, size, true);
         proposals_installed(node, index, node->applied_term);
         read_index_published(node);
     }
@@ -298,8 +298,8 @@ void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offs
     if (code == TT_EBUSY) {
         return; /* not attempted; the next offer resumes at this offset */
     }
-    bool whole = code == 0 && offset == node->staging->file_size;
-    node->staged_size = code == 0 && !whole ? offset : 0;
+    bool is_complete = code == 0 && offset == node->staging->file_size;
+    node->staged_size = code == 0 && !is_complete ? offset : 0;
     if (code != 0) {
         TT_LOG(TT_LOG_WARN, "raft", "snapshot chunk rejected", TT_F_U64("index", index),
                TT_F_C("err", tt_err_name(code)));
@@ -307,9 +307,9 @@ void tt_node_snapshot_staged(struct tt_node *node, uint64_t index, uint64_t offs
         return;
     }
     node->staging_offset = offset;
-    if (whole) {
+    if (is_complete) {
         node_snapshot_staged(node);
     } else if (node_space_snapshot(node, node->staging->file_size)) {
-        node_stream_want(node, node->staging_peer, index, offset, false);
+        node_stream_request(node, node->staging_peer, index, offset, false);
     } /* otherwise the leader offers it again */
 }

@@ -8,7 +8,7 @@
 
 /* The core is not notified of a failed transfer and requests the snapshot again after this
  * interval. Requests during a running transfer are dropped (rule 5). */
-enum { SNAPSHOT_ASK_MS = 2000 };
+enum { SNAPSHOT_REQUEST_MS = 2000 };
 
 static const struct tt_wal_entry *entry_at(const struct tt_node_disk *disk, uint64_t index)
 {
@@ -140,7 +140,7 @@ void node_open_core(struct tt_node *node)
     raft_seed(&node->raft, (unsigned)node->config.seed);
     raft_set_election_timeout(&node->raft, node->config.election_timeout_ms);
     raft_set_heartbeat_timeout(&node->raft, node->config.heartbeat_ms);
-    raft_set_install_snapshot_timeout(&node->raft, SNAPSHOT_ASK_MS);
+    raft_set_install_snapshot_timeout(&node->raft, SNAPSHOT_REQUEST_MS);
     raft_set_pre_vote(&node->raft, !NODE_FAULT(node, no_pre_vote));
     if (NODE_FAULT(node, space_by_core)) {
         raft_set_capacity_threshold(&node->raft, 200);

@@ -50,7 +50,7 @@ static void on_update(struct tt_node *node, const struct raft_update *update)
     node_settle_leadership(node);
 }
 
-bool node_step(struct tt_node *node, struct raft_event *event, int *ret_refusal)
+bool node_step(struct tt_node *node, struct raft_event *event, int *ret_rejection)
 {
     TT_ASSERT(node->raft_open);
     TT_ASSERT(node_alive(node));
@@ -61,17 +61,17 @@ bool node_step(struct tt_node *node, struct raft_event *event, int *ret_refusal)
     event->capacity = NODE_FAULT(node, space_by_core)
                           ? (unsigned short)tt_u64_min(node->disk_free >> 20, UINT16_MAX)
                           : 0;
-    int refusal = raft_step(&node->raft, event, &update);
+    int rejection = raft_step(&node->raft, event, &update);
     node->stats.step_count++;
-    if (refusal != 0) {
-        if (ret_refusal && (event->type == RAFT_SUBMIT || event->type == RAFT_TRANSFER)) {
-            *ret_refusal = refusal;
+    if (rejection != 0) {
+        if (ret_rejection && (event->type == RAFT_SUBMIT || event->type == RAFT_TRANSFER)) {
+            *ret_rejection = rejection;
             return false;
         }
         struct tt_err err;
         tt_err_init(&err);
         (void)TT_FAIL(&err, TT_EINTERNAL, "libraft rejected event %d in term %llu: %s",
-                      (int)event->type, raft_current_term(&node->raft), raft_strerror(refusal));
+                      (int)event->type, raft_current_term(&node->raft), raft_strerror(rejection));
         node_fault(node, &err);
         return false;
     }
@@ -108,8 +108,8 @@ bool node_submit(struct tt_node *node, enum raft_entry_type type, struct tt_byte
     struct raft_event event = {.type = RAFT_SUBMIT};
     event.submit.entries = entry;
     event.submit.n = 1;
-    int refusal = 0;
-    bool accepted = node_step(node, &event, &refusal);
+    int rejection = 0;
+    bool accepted = node_step(node, &event, &rejection);
     if (accepted) {
         TT_ASSERT(node->last_index >= index);
         node->stats.entry_count++;
@@ -118,7 +118,7 @@ bool node_submit(struct tt_node *node, enum raft_entry_type type, struct tt_byte
     return accepted;
 }
 
-static void gained(struct tt_node *node, uint64_t term)
+static void become_leader(struct tt_node *node, uint64_t term)
 {
     node->lead_term = term;
     node->ready = false;
@@ -143,7 +143,7 @@ static void gained(struct tt_node *node, uint64_t term)
     tt_bytes_unref(payload);
 }
 
-static void lost(struct tt_node *node)
+static void step_down(struct tt_node *node)
 {
     TT_LOG(TT_LOG_INFO, "raft", "lost leadership", TT_F_U64("term", node->lead_term));
     bool was_ready = node->ready;
@@ -163,9 +163,9 @@ void node_settle_leadership(struct tt_node *node)
     bool leads = raft_state(&node->raft) == RAFT_LEADER;
     uint64_t term = raft_current_term(&node->raft);
     if (node->lead_term != 0 && (!leads || term != node->lead_term)) {
-        lost(node);
+        step_down(node);
     }
     if (leads && node->lead_term == 0) {
-        gained(node, term);
+        become_leader(node, term);
     }
 }

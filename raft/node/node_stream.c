@@ -14,7 +14,7 @@
 #include "base/log.h"
 
 /* A follower that restarts the transfer more often than this cannot read the file. */
-enum { BEGUN_MAX = 3 };
+enum { START_COUNT_MAX = 3 };
 
 void node_stream_reset(struct node_peer *peer)
 {
@@ -50,12 +50,12 @@ void node_snapshot_send(struct tt_node *node, uint64_t peer_id)
     offer(node, peer);
 }
 
-static void read_piece(struct tt_node *node, struct node_peer *peer, uint64_t offset)
+static void read_chunk(struct tt_node *node, struct node_peer *peer, uint64_t offset)
 {
     const struct tt_node_snapshots *snapshots = &node->config.snapshots;
-    if (offset == 0 && ++peer->stream.begun > BEGUN_MAX) {
+    if (offset == 0 && ++peer->stream.start_count > START_COUNT_MAX) {
         node->snapshot_renew = true;
-        peer->stream.begun = 0;
+        peer->stream.start_count = 0;
     }
     peer->stream.offset = offset;
     peer->stream.state = STREAM_READING;
@@ -78,19 +78,19 @@ static void receive_want(struct tt_node *node, struct node_peer *peer,
     } else if (want->offset >= stream->snapshot->file_size) {
         stream->state = STREAM_DONE; /* fully transferred; the follower is installing */
     } else if (stream->state != STREAM_READING) {
-        read_piece(node, peer, want->offset);
+        read_chunk(node, peer, want->offset);
     }
 }
 
-void tt_node_snapshot_piece(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
-                            struct tt_bytes *piece)
+void tt_node_snapshot_chunk(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
+                            struct tt_bytes *chunk)
 {
     (void)node_now(node);
     struct node_peer *peer = node_peer_find(node, peer_id);
     bool expected = node_alive(node) && peer && peer->stream.state == STREAM_READING &&
                     peer->stream.snapshot->index == index && peer->stream.offset == offset;
-    if (expected && (!piece || node->lead_term == 0)) {
-        node->snapshot_renew = node->snapshot_renew || (!piece && index == node->snapshot->index);
+    if (expected && (!chunk || node->lead_term == 0)) {
+        node->snapshot_renew = node->snapshot_renew || (!chunk && index == node->snapshot->index);
         node_stream_reset(peer); /* missing or unreadable: the core will request a newer one */
     } else if (expected) {
         Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -98,20 +98,20 @@ void tt_node_snapshot_piece(struct tt_node *node, uint64_t peer_id, uint64_t ind
         wire.term = node->lead_term;
         wire.index = index;
         wire.offset = offset;
-        wire.size = (uint32_t)piece->size;
+        wire.size = (uint32_t)chunk->size;
         message.body_case = TT__PEER__MESSAGE__BODY_SNAPSHOT_PIECE;
         message.snapshot_piece = &wire;
-        node_send_with(node, peer_id, &message, &piece, 1);
+        node_send_with(node, peer_id, &message, &chunk, 1);
         peer->stream.state = STREAM_WAITING;
         peer->stream.sent_ms = node->now_ms;
     }
-    tt_bytes_unref(piece);
+    tt_bytes_unref(chunk);
 }
 
 static void stream_turn(struct tt_node *node, struct node_peer *peer)
 {
     struct node_stream *stream = &peer->stream;
-    if (node->lead_term == 0 || node->now_ms - stream->active_ms > NODE_STREAM_GIVE_UP_MS) {
+    if (node->lead_term == 0 || node->now_ms - stream->active_ms > NODE_STREAM_TIMEOUT_MS) {
         node_stream_reset(peer);
         return;
     }
@@ -139,7 +139,7 @@ void node_stream_turn(struct tt_node *node)
     }
 }
 
-void node_stream_want(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
+void node_stream_request(struct tt_node *node, uint64_t peer_id, uint64_t index, uint64_t offset,
                       bool done)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -161,15 +161,15 @@ static bool is_same_snapshot(const struct tt_node_snapshot *a, const struct tt_n
 
 /* Rejects an offer for lack of disk space. Logs once per snapshot, because the leader keeps
  * offering it. */
-static void refuse(struct tt_node *node, const struct tt_node_snapshot *offered)
+static void reject_offer(struct tt_node *node, const struct tt_node_snapshot *offered)
 {
-    if (node->refused_index != offered->index) {
+    if (node->rejected_index != offered->index) {
         TT_LOG(TT_LOG_WARN, "raft",
                "not enough disk space for the leader's snapshot: free some, or this server cannot catch up",
                TT_F_U64("index", offered->index), TT_F_U64("size", offered->file_size),
                TT_F_U64("free_bytes", node->disk_free));
     }
-    node->refused_index = offered->index;
+    node->rejected_index = offered->index;
 }
 
 static void receive_offer(struct tt_node *node, struct node_peer *peer,
@@ -182,19 +182,19 @@ static void receive_offer(struct tt_node *node, struct node_peer *peer,
     }
     if (tt_sm_state(&node->sm) == NODE_INSTALLING) {
         if (node->staging->index == offered.index) {
-            node_stream_want(node, peer->id, offered.index, offered.file_size, false);
+            node_stream_request(node, peer->id, offered.index, offered.file_size, false);
         }
         return;
     }
     if (node->applied_index >= offered.index) {
-        node_stream_want(node, peer->id, offered.index, offered.file_size, true);
+        node_stream_request(node, peer->id, offered.index, offered.file_size, true);
         return;
     }
     if (node->stage_busy) {
         return;
     }
     if (!node_space_snapshot(node, offered.file_size)) {
-        refuse(node, &offered);
+        reject_offer(node, &offered);
         return;
     }
     bool same = node->staging && is_same_snapshot(node->staging, &offered);
@@ -209,10 +209,10 @@ static void receive_offer(struct tt_node *node, struct node_peer *peer,
         node_snapshot_staged(node);
         return;
     }
-    node_stream_want(node, peer->id, offered.index, node->staging_offset, false);
+    node_stream_request(node, peer->id, offered.index, node->staging_offset, false);
 }
 
-static void receive_piece(struct tt_node *node, struct node_peer *peer,
+static void receive_chunk(struct tt_node *node, struct node_peer *peer,
                           const Tt__Peer__SnapshotPiece *wire, struct peer_attachment *attachment)
 {
     const struct tt_node_snapshots *snapshots = &node->config.snapshots;
@@ -222,7 +222,7 @@ static void receive_piece(struct tt_node *node, struct node_peer *peer,
         return;
     }
     if (wire->offset != node->staging_offset) {
-        node_stream_want(node, peer->id, wire->index, node->staging_offset, false);
+        node_stream_request(node, peer->id, wire->index, node->staging_offset, false);
         return;
     }
     if (wire->size == 0 || wire->size > staging->file_size - wire->offset) {
@@ -232,7 +232,7 @@ static void receive_piece(struct tt_node *node, struct node_peer *peer,
     node->staging_term = tt_u64_max(node->staging_term, wire->term);
     node->stage_busy = true;
     snapshots->stage(snapshots->ctx, staging, wire->offset,
-                     peer_piece_take(attachment, wire->size));
+                     peer_payload_take(attachment, wire->size));
 }
 
 void node_snapshot_receive(struct tt_node *node, struct node_peer *peer,
@@ -246,7 +246,7 @@ void node_snapshot_receive(struct tt_node *node, struct node_peer *peer,
         receive_want(node, peer, message->snapshot_want);
         break;
     case TT__PEER__MESSAGE__BODY_SNAPSHOT_PIECE:
-        receive_piece(node, peer, message->snapshot_piece, attachment);
+        receive_chunk(node, peer, message->snapshot_piece, attachment);
         break;
     default:
         node->stats.frame_dropped_count++;

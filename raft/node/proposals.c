@@ -39,7 +39,7 @@ void proposals_init(struct proposals *proposals)
     tt_list_init(&proposals->queue);
     tt_list_init(&proposals->batches);
     forwarded_init(&proposals->forwarded);
-    tt_list_init(&proposals->answered);
+    tt_list_init(&proposals->replied);
     tt_list_init(&proposals->finished);
 }
 
@@ -77,7 +77,7 @@ void proposals_fini(struct proposals *proposals)
         proposal_free(proposal);
     }
     free_list(&proposals->queue);
-    free_list(&proposals->answered);
+    free_list(&proposals->replied);
     free_list(&proposals->finished);
 }
 
@@ -106,7 +106,7 @@ static void send_reply(struct tt_node *node, const struct proposal *proposal, in
 
 /* Reports whether the forwarding peer has the entry. If so, it will apply it; no snapshot can skip
  * it. */
-static bool peer_holds(struct tt_node *node, const struct proposal *proposal)
+static bool peer_has_entry(struct tt_node *node, const struct proposal *proposal)
 {
     const struct node_peer *peer = node_peer_find(node, proposal->peer_id);
     return proposal->index != 0 && peer && peer->matched_term == node->lead_term &&
@@ -115,7 +115,7 @@ static bool peer_holds(struct tt_node *node, const struct proposal *proposal)
 
 /* Sends the result to the requester, local or remote, and detaches the requester from the
  * proposal. */
-static void tell(struct tt_node *node, struct proposal *proposal, int code)
+static void respond(struct tt_node *node, struct proposal *proposal, int code)
 {
     if (proposal->op) {
         proposal->op->revision_first = proposal->result.revision_first;
@@ -123,7 +123,7 @@ static void tell(struct tt_node *node, struct proposal *proposal, int code)
         proposal->op->failed_compare = proposal->result.failed_compare;
         node_out_propose(node, TT_TAKE(proposal->op), code);
     } else if (proposal->peer_id != 0) {
-        if (code != TT_ETIMEOUT && !peer_holds(node, proposal)) {
+        if (code != TT_ETIMEOUT && !peer_has_entry(node, proposal)) {
             send_reply(node, proposal, code);
         }
         proposal->peer_id = 0;
@@ -131,19 +131,19 @@ static void tell(struct tt_node *node, struct proposal *proposal, int code)
 }
 
 /* Responds to and frees a proposal, which must be unlinked. */
-static void answer(struct tt_node *node, struct proposal *proposal, int code)
+static void complete(struct tt_node *node, struct proposal *proposal, int code)
 {
     command_release(&node->proposals, proposal);
     node->proposals.count--;
-    tell(node, proposal, code);
+    respond(node, proposal, code);
     tt_free(proposal);
 }
 
-static void answer_all(struct tt_node *node, struct tt_list *list, int code)
+static void complete_all(struct tt_node *node, struct tt_list *list, int code)
 {
     struct tt_list *link;
     while ((link = tt_list_pop_front(list)) != NULL) {
-        answer(node, proposal_of(link), code);
+        complete(node, proposal_of(link), code);
     }
 }
 
@@ -163,7 +163,7 @@ static void enqueue(struct tt_node *node, struct proposal *proposal)
         code = TT_ETOOLARGE;
     }
     if (code != 0) {
-        answer(node, proposal, code);
+        complete(node, proposal, code);
     } else {
         tt_list_push_back(&proposals->queue, &proposal->link);
     }
@@ -184,16 +184,16 @@ void proposals_add(struct tt_node *node, struct tt_propose_op *op)
 
 /* Reports whether this server is the leader of `term`. A forwarded command may be appended only
  * then. */
-static bool meant_for_us(const struct tt_node *node, uint64_t term)
+static bool leads_in_term(const struct tt_node *node, uint64_t term)
 {
     return node->lead_term != 0 && (term == node->lead_term || NODE_FAULT(node, forward_any_term));
 }
 
-static void forward_refuse(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Forward *forward)
+static void forward_reject(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Forward *forward)
 {
     for (size_t i = 0; i < forward->n_size; i++) {
-        const struct proposal refused = {.request = forward->first_request + i, .peer_id = peer_id};
-        send_reply(node, &refused, TT_ENOTLEADER);
+        const struct proposal rejected = {.request = forward->first_request + i, .peer_id = peer_id};
+        send_reply(node, &rejected, TT_ENOTLEADER);
     }
 }
 
@@ -225,7 +225,7 @@ static void check_queue(struct tt_node *node)
         int code = proposal->peer_id != 0 ? check_command(node, proposal) : 0;
         if (code != 0) {
             tt_list_remove(link);
-            answer(node, proposal, code);
+            complete(node, proposal, code);
         }
     }
 }
@@ -236,8 +236,8 @@ void proposals_forward_received(struct tt_node *node, uint64_t peer_id,
                                 const Tt__Peer__Forward *forward,
                                 struct peer_attachment *attachment)
 {
-    if (!meant_for_us(node, forward->term)) {
-        forward_refuse(node, peer_id, forward);
+    if (!leads_in_term(node, forward->term)) {
+        forward_reject(node, peer_id, forward);
         return;
     }
     for (size_t i = 0; i < forward->n_size; i++) {
@@ -245,7 +245,7 @@ void proposals_forward_received(struct tt_node *node, uint64_t peer_id,
         proposal->peer_id = peer_id;
         proposal->request = forward->first_request + i;
         proposal->term = forward->term;
-        proposal->command = peer_piece_take(attachment, forward->size[i]);
+        proposal->command = peer_payload_take(attachment, forward->size[i]);
         proposal->size = forward->size[i];
         proposal->deadline_ms = node->now_ms + forward->timeout_ms[i];
         proposal->result.failed_compare = -1;
@@ -267,7 +267,7 @@ static void expire(struct tt_node *node, struct tt_list *list, int code)
         struct proposal *proposal = proposal_of(link);
         if (proposal->deadline_ms <= node->now_ms) {
             tt_list_remove(link);
-            answer(node, proposal, code);
+            complete(node, proposal, code);
         }
     }
 }
@@ -282,7 +282,7 @@ static void expire_forwarded(struct tt_node *node)
             proposal_of_attempt(TT_CONTAINER_OF(link, struct attempt, link));
         if (proposal->deadline_ms <= node->now_ms) {
             (void)forwarded_take(forwarded, proposal->attempt.request);
-            answer(node, proposal, TT_ETIMEOUT);
+            complete(node, proposal, TT_ETIMEOUT);
         }
     }
 }
@@ -295,7 +295,7 @@ static void expire_batches(struct tt_node *node)
         struct tt_list *commands = &batch_of(link)->commands;
         for (struct tt_list *c = commands->next; c != commands; c = c->next) {
             if (proposal_of(c)->op && proposal_of(c)->deadline_ms <= node->now_ms) {
-                tell(node, proposal_of(c), TT_ETIMEOUT); /* keeps its position in the entry */
+                respond(node, proposal_of(c), TT_ETIMEOUT); /* keeps its position in the entry */
             }
         }
     }
@@ -311,8 +311,8 @@ static struct packed_command packed_of(const struct proposal *proposal)
 /* Returns 0 if the proposal may be appended now, otherwise the error code. */
 static int check(const struct tt_node *node, const struct proposal *proposal)
 {
-    bool is_free = proposal->op != NULL && proposal->term == 0;
-    bool allowed = is_free || meant_for_us(node, proposal->term);
+    bool is_any_term = proposal->op != NULL && proposal->term == 0;
+    bool allowed = is_any_term || leads_in_term(node, proposal->term);
     return allowed ? node_space_check(node, tt_bytes_view(proposal->command)) : TT_ENOTLEADER;
 }
 
@@ -331,7 +331,7 @@ static size_t fill(struct tt_node *node, struct proposal_batch *batch)
         tt_list_remove(&proposal->link);
         int code = check(node, proposal);
         if (code != 0) {
-            answer(node, proposal, code);
+            complete(node, proposal, code);
             continue;
         }
         tt_list_push_back(&batch->commands, &proposal->link);
@@ -361,7 +361,7 @@ static size_t pack(struct tt_node *node, struct proposal_batch *batch, size_t si
         int code = fsm->stamp(fsm->ctx, command, proposal->size, wall_ms, &err);
         if (code != 0) {
             tt_list_remove(&proposal->link);
-            answer(node, proposal, code); /* the next command overwrites its bytes */
+            complete(node, proposal, code); /* the next command overwrites its bytes */
             continue;
         }
         to = command + proposal->size;
@@ -408,7 +408,7 @@ static bool submit_one(struct tt_node *node)
     tt_list_push_back(&proposals->batches, &batch->link);
     proposals->in_flight++;
     if (NODE_FAULT(node, ack_before_commit)) {
-        answer_all(node, &batch->commands, 0);
+        complete_all(node, &batch->commands, 0);
     }
     return true;
 }
@@ -429,9 +429,9 @@ static void propose_again(struct tt_node *node, struct proposal *proposal, struc
 {
     proposal->index = 0;
     if (!proposal->op) {
-        answer(node, proposal, TT_ENOTLEADER); /* the peer retries if it is still waiting */
+        complete(node, proposal, TT_ENOTLEADER); /* the peer retries if it is still waiting */
     } else if (proposal->deadline_ms <= node->now_ms) {
-        answer(node, proposal, TT_EUNAVAILABLE);
+        complete(node, proposal, TT_EUNAVAILABLE);
     } else {
         tt_list_push_back(next, &proposal->link);
     }
@@ -439,7 +439,7 @@ static void propose_again(struct tt_node *node, struct proposal *proposal, struc
 
 /* Returns a lost batch's commands to the front of the queue. They reference the old payload until
  * they are packed again. */
-static void batch_again(struct tt_node *node, struct proposal_batch *batch)
+static void batch_retry(struct tt_node *node, struct proposal_batch *batch)
 {
     struct tt_list *next = node->proposals.queue.next;
     struct tt_str rest = tt_bytes_view(batch->payload);
@@ -469,7 +469,7 @@ static void settle_forwarded(struct tt_node *node, uint64_t term)
     while ((attempt = forwarded_settled(&proposals->forwarded, term)) != NULL) {
         struct proposal *proposal = proposal_of_attempt(attempt);
         if (attempt->hidden && !NODE_FAULT(node, hidden_is_lost)) {
-            answer(node, proposal, TT_ETIMEOUT);
+            complete(node, proposal, TT_ETIMEOUT);
         } else {
             propose_again(node, proposal, next);
         }
@@ -496,7 +496,7 @@ static void forward_some(struct tt_node *node)
         }
         tt_list_remove(&proposal->link);
         if (proposal->deadline_ms <= node->now_ms || proposal->term != 0) {
-            answer(node, proposal, proposal->term != 0 ? TT_ENOTLEADER : TT_EUNAVAILABLE);
+            complete(node, proposal, proposal->term != 0 ? TT_ENOTLEADER : TT_EUNAVAILABLE);
             continue;
         }
         uint64_t left_ms = proposal->deadline_ms - node->now_ms;
@@ -524,7 +524,7 @@ static bool may_forward(struct tt_node *node)
 {
     return node->lead_term == 0 && node->led_by != 0 && node_leader(node) == node->led_by &&
            raft_current_term(&node->raft) == node->led_term &&
-           node->led_term > node->proposals.refused_term;
+           node->led_term > node->proposals.rejected_term;
 }
 
 void proposals_turn(struct tt_node *node)
@@ -537,7 +537,7 @@ void proposals_turn(struct tt_node *node)
         check_queue(node);
     }
     while (node->lead_term != 0 && !proposals->is_unchecked && !tt_list_empty(&proposals->queue) &&
-           !membership_op_holds(&node->change) &&
+           !membership_op_blocks_writes(&node->change) &&
            proposals->in_flight < TT_NODE_ENTRIES_IN_FLIGHT_MAX && submit_one(node)) {
     }
     while (!tt_list_empty(&proposals->queue) && may_forward(node)) {
@@ -547,7 +547,7 @@ void proposals_turn(struct tt_node *node)
         proposals->expire_ms = node->now_ms + PROPOSALS_EXPIRE_MS; /* there may be thousands to scan */
         expire(node, &proposals->queue, TT_EUNAVAILABLE);
         expire_forwarded(node);
-        expire(node, &proposals->answered, TT_ETIMEOUT);
+        expire(node, &proposals->replied, TT_ETIMEOUT);
         expire_batches(node);
     }
 }
@@ -561,7 +561,7 @@ void proposals_reply_received(struct tt_node *node, const Tt__Peer__ForwardReply
     }
     struct proposal *proposal = proposal_of_attempt(attempt);
     if (reply->code == TT_ENOTLEADER) {
-        proposals->refused_term = tt_u64_max(proposals->refused_term, attempt->term);
+        proposals->rejected_term = tt_u64_max(proposals->rejected_term, attempt->term);
         tt_list_push_back(&proposals->queue, &proposal->link); /* nothing was proposed */
         return;
     }
@@ -571,10 +571,10 @@ void proposals_reply_received(struct tt_node *node, const Tt__Peer__ForwardReply
     proposal->result.revision_last = reply->revision_last;
     proposal->result.failed_compare = reply->failed_compare;
     if (reply->index <= node->published_index) {
-        answer(node, proposal, proposal->code);
+        complete(node, proposal, proposal->code);
     } else {
         command_release(proposals, proposal);
-        tt_list_push_back(&proposals->answered, &proposal->link);
+        tt_list_push_back(&proposals->replied, &proposal->link);
     }
 }
 
@@ -607,7 +607,7 @@ struct proposal_batch *proposals_batch_at(struct tt_node *node, uint64_t index, 
         if (batch->index == index && same_term) {
             found = batch;
         } else if (batch->index <= index || batch->term < term) {
-            batch_again(node, batch); /* other entries were committed at or before its index */
+            batch_retry(node, batch); /* other entries were committed at or before its index */
         }
     }
     settle_forwarded(node, term);
@@ -628,14 +628,14 @@ void proposals_published(struct tt_node *node)
     struct proposals *proposals = &node->proposals;
     struct tt_list *link;
     while ((link = tt_list_pop_front(&proposals->finished)) != NULL) {
-        answer(node, proposal_of(link), proposal_of(link)->code);
+        complete(node, proposal_of(link), proposal_of(link)->code);
     }
-    for (link = proposals->answered.next; link != &proposals->answered;) {
+    for (link = proposals->replied.next; link != &proposals->replied;) {
         struct proposal *proposal = proposal_of(link);
         link = link->next;
         if (proposal->index <= node->published_index) {
             tt_list_remove(&proposal->link);
-            answer(node, proposal, proposal->code);
+            complete(node, proposal, proposal->code);
         }
     }
 }
@@ -647,7 +647,7 @@ void proposals_installed(struct tt_node *node, uint64_t index, uint64_t term)
         next = link->next;
         struct proposal_batch *batch = batch_of(link);
         if (batch->index <= index) {
-            answer_all(node, &batch->commands, TT_ETIMEOUT); /* possibly inside the snapshot */
+            complete_all(node, &batch->commands, TT_ETIMEOUT); /* possibly inside the snapshot */
             batch_free(node, batch);
         }
     }
@@ -669,27 +669,27 @@ void proposals_leadership_lost(struct tt_node *node)
         next = link->next;
         if (!proposal_of(link)->op) {
             tt_list_remove(link);
-            answer(node, proposal_of(link), TT_ENOTLEADER);
+            complete(node, proposal_of(link), TT_ENOTLEADER);
         }
     }
     while (NODE_FAULT(node, again_at_loss) && !tt_list_empty(&proposals->batches)) {
-        batch_again(node, batch_of(proposals->batches.next));
+        batch_retry(node, batch_of(proposals->batches.next));
     }
 }
 
 void proposals_stop(struct tt_node *node)
 {
     struct proposals *proposals = &node->proposals;
-    answer_all(node, &proposals->queue, TT_ECLOSED);
+    complete_all(node, &proposals->queue, TT_ECLOSED);
     struct proposal *proposal;
     while ((proposal = forwarded_any(proposals)) != NULL) {
-        answer(node, proposal, TT_ETIMEOUT);
+        complete(node, proposal, TT_ETIMEOUT);
     }
-    answer_all(node, &proposals->answered, TT_ETIMEOUT);
-    answer_all(node, &proposals->finished, TT_ETIMEOUT);
+    complete_all(node, &proposals->replied, TT_ETIMEOUT);
+    complete_all(node, &proposals->finished, TT_ETIMEOUT);
     while (!tt_list_empty(&proposals->batches)) {
         struct proposal_batch *batch = batch_of(proposals->batches.next);
-        answer_all(node, &batch->commands, TT_ETIMEOUT);
+        complete_all(node, &batch->commands, TT_ETIMEOUT);
         batch_free(node, batch);
     }
 }

@@ -14,7 +14,7 @@ void read_index_init(struct read_index *reads)
     memset(reads, 0, sizeof *reads);
     tt_list_init(&reads->joining);
     tt_list_init(&reads->round);
-    tt_list_init(&reads->asked);
+    tt_list_init(&reads->requested);
     tt_list_init(&reads->applying);
 }
 
@@ -29,7 +29,7 @@ static void move_all(struct tt_list *from, struct tt_list *to)
 void read_index_fini(struct read_index *reads)
 {
     move_all(&reads->round, &reads->joining);
-    move_all(&reads->asked, &reads->joining);
+    move_all(&reads->requested, &reads->joining);
     move_all(&reads->applying, &reads->joining);
     struct tt_list *link;
     while ((link = tt_list_pop_front(&reads->joining)) != NULL) {
@@ -80,7 +80,7 @@ void read_index_add(struct tt_node *node, struct tt_read_op *op)
 }
 
 /* Reports whether `ids` and this server form a quorum of the latest configuration. */
-static bool is_majority(const struct tt_node *node, const uint64_t *ids, size_t count)
+static bool is_quorum(const struct tt_node *node, const uint64_t *ids, size_t count)
 {
     size_t votes = tt_membership_is_voter(&node->membership, node->config.id);
     for (size_t i = 0; i < count; i++) {
@@ -89,19 +89,19 @@ static bool is_majority(const struct tt_node *node, const uint64_t *ids, size_t 
     return votes > tt_membership_voter_count(&node->membership) / 2;
 }
 
-void read_index_question(struct tt_node *node, uint64_t peer_id, const Tt__Peer__ReadIndex *ask)
+void read_index_request(struct tt_node *node, uint64_t peer_id, const Tt__Peer__ReadIndex *wire)
 {
     struct read_wait *wait = TT_NEW(struct read_wait);
     wait->peer_id = peer_id;
-    wait->request = ask->request;
+    wait->request = wire->request;
     wait->deadline_ms = node->now_ms + READ_DEADLINE_MS_DEFAULT;
     node->reads.count++;
     if (node->lead_term == 0 || node->reads.count > TT_NODE_READS_MAX) {
         finish(node, wait, TT_ENOTLEADER);
         return;
     }
-    bool same_term = ask->term == node->lead_term || NODE_FAULT(node, probe_ignores_term);
-    if (node->ready && same_term && is_majority(node, &peer_id, 1)) {
+    bool same_term = wire->term == node->lead_term || NODE_FAULT(node, probe_ignores_term);
+    if (node->ready && same_term && is_quorum(node, &peer_id, 1)) {
         wait->index = node->commit_index;
         node->stats.read_count++;
         finish(node, wait, 0);
@@ -128,9 +128,9 @@ static void probe_voters(struct tt_node *node)
     node->stats.read_round_count++;
 }
 
-static bool round_won(const struct tt_node *node)
+static bool round_has_quorum(const struct tt_node *node)
 {
-    return is_majority(node, node->reads.acks, node->reads.ack_count) ||
+    return is_quorum(node, node->reads.acks, node->reads.ack_count) ||
            NODE_FAULT(node, read_without_probe);
 }
 
@@ -170,7 +170,7 @@ static void round_turn(struct tt_node *node)
         probe_voters(node);
     }
     if (!tt_list_empty(&reads->round)) {
-        if (round_won(node)) {
+        if (round_has_quorum(node)) {
             round_close(node);
         } else if (node->now_ms - reads->sent_ms >= READ_RETRY_MS) {
             probe_voters(node);
@@ -214,36 +214,36 @@ void read_index_ack(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Read
 }
 
 /* Sends a follower's request, one at a time. Repeats it after a timeout or a leader change. */
-static void question_turn(struct tt_node *node)
+static void request_turn(struct tt_node *node)
 {
     struct read_index *reads = &node->reads;
     uint64_t leader = node_leader(node);
-    if (reads->request != 0 && reads->asked_leader == leader &&
+    if (reads->request != 0 && reads->request_leader == leader &&
         node->now_ms - reads->sent_ms < 5 * READ_RETRY_MS) {
         return;
     }
     if (reads->request != 0) {
         reads->request = 0;
-        move_all(&reads->joining, &reads->asked);
-        move_all(&reads->asked, &reads->joining);
+        move_all(&reads->joining, &reads->requested);
+        move_all(&reads->requested, &reads->joining);
     }
     if (leader == 0 || leader == node->config.id || tt_list_empty(&reads->joining)) {
         return;
     }
-    move_all(&reads->joining, &reads->asked);
+    move_all(&reads->joining, &reads->requested);
     reads->request = ++node->next_request;
-    reads->asked_leader = leader;
+    reads->request_leader = leader;
     reads->sent_ms = node->now_ms;
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
-    Tt__Peer__ReadIndex question = TT__PEER__READ_INDEX__INIT;
-    question.request = reads->request;
-    question.term = raft_current_term(&node->raft); /* from the core, as for a probe */
+    Tt__Peer__ReadIndex wire = TT__PEER__READ_INDEX__INIT;
+    wire.request = reads->request;
+    wire.term = raft_current_term(&node->raft); /* from the core, as for a probe */
     message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
-    message.read_index = &question;
+    message.read_index = &wire;
     node_send(node, leader, &message);
 }
 
-void read_index_answer(struct tt_node *node, const Tt__Peer__ReadIndexReply *reply)
+void read_index_reply(struct tt_node *node, const Tt__Peer__ReadIndexReply *reply)
 {
     struct read_index *reads = &node->reads;
     if (reads->request == 0 || reply->request != reads->request) {
@@ -254,7 +254,7 @@ void read_index_answer(struct tt_node *node, const Tt__Peer__ReadIndexReply *rep
     }
     reads->request = 0;
     struct tt_list *link;
-    while ((link = tt_list_pop_front(&reads->asked)) != NULL) {
+    while ((link = tt_list_pop_front(&reads->requested)) != NULL) {
         wait_of(link)->index = reply->index;
         tt_list_push_back(&reads->applying, link);
     }
@@ -298,11 +298,11 @@ void read_index_turn(struct tt_node *node)
     if (node->lead_term != 0) {
         round_turn(node);
     } else {
-        question_turn(node);
+        request_turn(node);
     }
     expire(node, &reads->joining);
     expire(node, &reads->round);
-    expire(node, &reads->asked);
+    expire(node, &reads->requested);
     expire(node, &reads->applying);
 }
 
@@ -324,7 +324,7 @@ void read_index_stop(struct tt_node *node)
 {
     struct read_index *reads = &node->reads;
     move_all(&reads->round, &reads->joining);
-    move_all(&reads->asked, &reads->joining);
+    move_all(&reads->requested, &reads->joining);
     move_all(&reads->applying, &reads->joining);
     struct tt_list *link;
     while ((link = tt_list_pop_front(&reads->joining)) != NULL) {

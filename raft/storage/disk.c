@@ -34,7 +34,7 @@ static struct system_file *system_of(struct tt_disk_file *file)
     return TT_CONTAINER_OF(file, struct system_file, file);
 }
 
-static void direct_end(struct system_file *self)
+static void direct_close(struct system_file *self)
 {
     if (self->direct_fd >= 0) {
         (void)close(self->direct_fd);
@@ -45,7 +45,7 @@ static void direct_end(struct system_file *self)
 static void system_close(struct tt_disk_file *file)
 {
     struct system_file *self = system_of(file);
-    direct_end(self);
+    direct_close(self);
     (void)close(self->fd); /* important data was already synced */
     tt_free(self->path);
     tt_free(self);
@@ -94,7 +94,7 @@ static int system_write(struct tt_disk_file *file, uint64_t offset, const void *
             continue;
         }
         if (n < 0 && errno == EINVAL && direct) {
-            direct_end(self); /* the device has larger sectors */
+            direct_close(self); /* the device has larger sectors */
             continue;
         }
         if (n <= 0) {
@@ -426,10 +426,10 @@ int tt_disk_load(const struct tt_disk *disk, const char *path, size_t size_max,
                     size, size_max);
     }
     if (r == 0 && size > 0) {
-        char *room = tt_buf_reserve(ret_buf, (size_t)size);
-        TT_ASSERT(room != NULL);
+        char *dest = tt_buf_reserve(ret_buf, (size_t)size);
+        TT_ASSERT(dest != NULL);
         size_t got = 0;
-        r = tt_disk_read(file, 0, room, (size_t)size, &got, err);
+        r = tt_disk_read(file, 0, dest, (size_t)size, &got, err);
         ret_buf->len += r == 0 ? got : 0;
     }
     tt_disk_close(file);

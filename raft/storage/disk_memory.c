@@ -12,8 +12,8 @@
 struct inode {
     uint32_t refs;       /* freed at 0 */
     bool directory;      /* has no bytes; its contents are derived from the paths */
-    uint8_t *seen;       /* owned */
-    size_t seen_size;    /* size that reads see */
+    uint8_t *visible;       /* owned */
+    size_t visible_size;    /* size that reads see */
     uint8_t *durable;    /* owned */
     size_t durable_size; /* size that survives a crash */
     size_t dirty_from;   /* start of the range in which the two copies may differ */
@@ -41,7 +41,7 @@ struct change {
 
 struct tt_disk_memory {
     struct tt_disk disk;    /* public interface; its ctx points to this struct */
-    struct table seen;      /* names that open finds */
+    struct table visible;      /* names that open finds */
     struct table durable;   /* names that survive a crash */
     struct change *changes; /* name changes that are not durable yet, in order; owned */
     size_t change_count;
@@ -77,7 +77,7 @@ static struct inode *inode_ref(struct inode *inode)
 static void inode_unref(struct inode *inode)
 {
     if (inode && --inode->refs == 0) {
-        tt_free(inode->seen);
+        tt_free(inode->visible);
         tt_free(inode->durable);
         tt_free(inode);
     }
@@ -99,12 +99,12 @@ static void inode_touch(struct inode *inode, size_t from, size_t to)
     inode->dirty_to = clean ? to : tt_size_max(inode->dirty_to, to);
 }
 
-static void inode_settle(struct inode *inode)
+static void inode_sync(struct inode *inode)
 {
-    bytes_resize(&inode->durable, &inode->durable_size, inode->seen_size);
-    size_t to = tt_size_min(inode->dirty_to, inode->seen_size);
+    bytes_resize(&inode->durable, &inode->durable_size, inode->visible_size);
+    size_t to = tt_size_min(inode->dirty_to, inode->visible_size);
     if (inode->dirty_from < to) {
-        memcpy(inode->durable + inode->dirty_from, inode->seen + inode->dirty_from,
+        memcpy(inode->durable + inode->dirty_from, inode->visible + inode->dirty_from,
                to - inode->dirty_from);
     }
     inode->dirty_from = inode->dirty_to = 0;
@@ -215,7 +215,7 @@ static void change_add(struct tt_disk_memory *memory, enum change_kind kind, con
                               .path = tt_xstrdup(path),
                               .to = to ? tt_xstrdup(to) : NULL,
                               .inode = inode ? inode_ref(inode) : NULL};
-    change_apply(&memory->seen, change);
+    change_apply(&memory->visible, change);
 }
 
 /* ---- operations ---- */
@@ -256,10 +256,10 @@ static int memory_read(struct tt_disk_file *file, uint64_t offset, void *out, si
     if (self->memory->dead) {
         return op_failed(self->memory, err);
     }
-    size_t have = self->inode->seen_size;
+    size_t have = self->inode->visible_size;
     size_t part = offset >= have ? 0 : tt_size_min(size, have - (size_t)offset);
     if (part > 0) {
-        memcpy(out, self->inode->seen + offset, part);
+        memcpy(out, self->inode->visible + offset, part);
     }
     *ret_size = part;
     return TT_OK;
@@ -274,11 +274,11 @@ static int memory_write(struct tt_disk_file *file, uint64_t offset, const void *
     if (!fails || now) {
         struct inode *inode = self->inode;
         size_t end = (size_t)offset + size;
-        if (end > inode->seen_size) {
-            bytes_resize(&inode->seen, &inode->seen_size, end);
+        if (end > inode->visible_size) {
+            bytes_resize(&inode->visible, &inode->visible_size, end);
         }
         if (size > 0) {
-            memcpy(inode->seen + offset, bytes, size);
+            memcpy(inode->visible + offset, bytes, size);
             inode_touch(inode, (size_t)offset, end);
         }
     }
@@ -292,7 +292,7 @@ static int memory_sync(struct tt_disk_file *file, struct tt_err *err)
     if (op_fails(self->memory, &now)) {
         return op_failed(self->memory, err);
     }
-    inode_settle(self->inode);
+    inode_sync(self->inode);
     return TT_OK;
 }
 
@@ -312,7 +312,7 @@ static int memory_size(struct tt_disk_file *file, uint64_t *ret_size, struct tt_
     if (self->memory->dead) {
         return op_failed(self->memory, err);
     }
-    *ret_size = self->inode->seen_size;
+    *ret_size = self->inode->visible_size;
     return TT_OK;
 }
 
@@ -323,7 +323,7 @@ static bool parent_exists(const struct tt_disk_memory *memory, const char *path)
         return true;
     }
     TT_AUTO_FREE char *parent = tt_xstrndup(path, (size_t)(slash - path));
-    struct name *name = table_find(&memory->seen, parent);
+    struct name *name = table_find(&memory->visible, parent);
     return name && name->inode->directory;
 }
 
@@ -343,7 +343,7 @@ static int memory_open(void *ctx, const char *path, enum tt_disk_open how,
     if (how == TT_DISK_CREATE ? op_fails(memory, &now) : memory->dead) {
         return op_failed(memory, err);
     }
-    struct name *name = table_find(&memory->seen, path);
+    struct name *name = table_find(&memory->visible, path);
     if ((!name && how != TT_DISK_CREATE) || !parent_exists(memory, path)) {
         return TT_FAIL(err, TT_ENOTFOUND, "open %s: no such file", path);
     }
@@ -351,9 +351,9 @@ static int memory_open(void *ctx, const char *path, enum tt_disk_open how,
         struct inode *inode = inode_new(false);
         change_add(memory, CHANGE_LINK, path, NULL, inode);
         inode_unref(inode);
-        name = table_find(&memory->seen, path);
+        name = table_find(&memory->visible, path);
     } else if (how == TT_DISK_CREATE) {
-        name->inode->seen_size = 0;
+        name->inode->visible_size = 0;
         inode_touch(name->inode, 0, SIZE_MAX);
     }
     TT_ASSERT(name != NULL);
@@ -370,10 +370,10 @@ static int memory_rename(void *ctx, const char *from, const char *to, struct tt_
     struct tt_disk_memory *memory = ctx;
     bool now = false;
     bool fails = op_fails(memory, &now);
-    if (!fails && !table_find(&memory->seen, from)) {
+    if (!fails && !table_find(&memory->visible, from)) {
         return TT_FAIL(err, TT_ENOTFOUND, "rename %s: no such file", from);
     }
-    if ((!fails || now) && table_find(&memory->seen, from)) {
+    if ((!fails || now) && table_find(&memory->visible, from)) {
         change_add(memory, CHANGE_RENAME, from, to, NULL);
     }
     return fails ? op_failed(memory, err) : TT_OK;
@@ -384,10 +384,10 @@ static int memory_unlink(void *ctx, const char *path, struct tt_err *err)
     struct tt_disk_memory *memory = ctx;
     bool now = false;
     bool fails = op_fails(memory, &now);
-    if (!fails && !table_find(&memory->seen, path)) {
+    if (!fails && !table_find(&memory->visible, path)) {
         return TT_FAIL(err, TT_ENOTFOUND, "remove %s: no such file", path);
     }
-    if ((!fails || now) && table_find(&memory->seen, path)) {
+    if ((!fails || now) && table_find(&memory->visible, path)) {
         change_add(memory, CHANGE_UNLINK, path, NULL, NULL);
     }
     return fails ? op_failed(memory, err) : TT_OK;
@@ -398,13 +398,13 @@ static int memory_mkdir(void *ctx, const char *path, struct tt_err *err)
     struct tt_disk_memory *memory = ctx;
     bool now = false;
     bool fails = op_fails(memory, &now);
-    if (!fails && table_find(&memory->seen, path)) {
+    if (!fails && table_find(&memory->visible, path)) {
         return TT_FAIL(err, TT_EEXISTS, "create directory %s: already exists", path);
     }
     if (!fails && !parent_exists(memory, path)) {
         return TT_FAIL(err, TT_ENOTFOUND, "create directory %s: no parent", path);
     }
-    if ((!fails || now) && !table_find(&memory->seen, path)) {
+    if ((!fails || now) && !table_find(&memory->visible, path)) {
         struct inode *inode = inode_new(true);
         change_add(memory, CHANGE_LINK, path, NULL, inode);
         inode_unref(inode);
@@ -419,11 +419,11 @@ static int memory_list(void *ctx, const char *path, void (*each)(void *arg, cons
     if (memory->dead) {
         return op_failed(memory, err);
     }
-    if (!table_find(&memory->seen, path)) {
+    if (!table_find(&memory->visible, path)) {
         return TT_FAIL(err, TT_ENOTFOUND, "list %s: no such directory", path);
     }
-    for (size_t i = 0; i < memory->seen.count; i++) {
-        const char *name = memory->seen.names[i].path;
+    for (size_t i = 0; i < memory->visible.count; i++) {
+        const char *name = memory->visible.names[i].path;
         if (path_below(name, path) && !strchr(name + strlen(path) + 1, '/')) {
             each(arg, name + strlen(path) + 1);
         }
@@ -484,7 +484,7 @@ void tt_disk_memory_free(struct tt_disk_memory *memory)
 {
     if (memory) {
         changes_drop(memory, memory->change_count, false);
-        table_fini(&memory->seen);
+        table_fini(&memory->visible);
         table_fini(&memory->durable);
         tt_free(memory->changes);
         tt_free(memory);
@@ -515,19 +515,19 @@ void tt_disk_memory_set_free_space(struct tt_disk_memory *memory, uint64_t bytes
 static void inode_crash(struct inode *inode, struct tt_rng *rng)
 {
     /* Keep none, half or all of the sectors, each with equal probability. */
-    static const double chances[] = {0.0, 0.5, 1.0};
-    double keep = chances[tt_rng_below(rng, 3)];
-    size_t size = tt_rng_chance(rng, 0.5) ? inode->seen_size : inode->durable_size;
+    static const double probabilities[] = {0.0, 0.5, 1.0};
+    double keep = probabilities[tt_rng_below(rng, 3)];
+    size_t size = tt_rng_chance(rng, 0.5) ? inode->visible_size : inode->durable_size;
     bytes_resize(&inode->durable, &inode->durable_size, size);
-    for (size_t at = 0; at < size && at < inode->seen_size; at += TT_DISK_SECTOR_SIZE) {
-        size_t part = tt_size_min(TT_DISK_SECTOR_SIZE, tt_size_min(size, inode->seen_size) - at);
-        if (memcmp(inode->durable + at, inode->seen + at, part) != 0 && tt_rng_chance(rng, keep)) {
-            memcpy(inode->durable + at, inode->seen + at, part);
+    for (size_t at = 0; at < size && at < inode->visible_size; at += TT_DISK_SECTOR_SIZE) {
+        size_t part = tt_size_min(TT_DISK_SECTOR_SIZE, tt_size_min(size, inode->visible_size) - at);
+        if (memcmp(inode->durable + at, inode->visible + at, part) != 0 && tt_rng_chance(rng, keep)) {
+            memcpy(inode->durable + at, inode->visible + at, part);
         }
     }
-    bytes_resize(&inode->seen, &inode->seen_size, size);
+    bytes_resize(&inode->visible, &inode->visible_size, size);
     if (size > 0) {
-        memcpy(inode->seen, inode->durable, size);
+        memcpy(inode->visible, inode->durable, size);
     }
     inode->dirty_from = inode->dirty_to = 0;
 }
@@ -536,10 +536,10 @@ void tt_disk_memory_crash(struct tt_disk_memory *memory, struct tt_rng *rng)
 {
     changes_drop(memory, (size_t)tt_rng_below(rng, memory->change_count + 1), true);
     changes_drop(memory, memory->change_count, false);
-    table_fini(&memory->seen);
+    table_fini(&memory->visible);
     for (size_t i = 0; i < memory->durable.count; i++) {
         inode_crash(memory->durable.names[i].inode, rng);
-        table_add(&memory->seen, memory->durable.names[i].path, memory->durable.names[i].inode);
+        table_add(&memory->visible, memory->durable.names[i].path, memory->durable.names[i].inode);
     }
     memory->dead = false;
     memory->fail_at = 0;
@@ -549,15 +549,15 @@ struct tt_disk_memory *tt_disk_memory_clone(const struct tt_disk_memory *memory)
 {
     struct tt_disk_memory *clone = tt_disk_memory_new();
     clone->free_space = memory->free_space;
-    for (size_t i = 0; i < memory->seen.count; i++) {
-        const struct name *name = &memory->seen.names[i];
+    for (size_t i = 0; i < memory->visible.count; i++) {
+        const struct name *name = &memory->visible.names[i];
         if (name->inode->directory) {
             struct inode *inode = inode_new(true);
-            table_add(&clone->seen, name->path, inode);
+            table_add(&clone->visible, name->path, inode);
             table_add(&clone->durable, name->path, inode);
             inode_unref(inode);
         } else {
-            tt_disk_memory_put(clone, name->path, name->inode->seen, name->inode->seen_size);
+            tt_disk_memory_put(clone, name->path, name->inode->visible, name->inode->visible_size);
         }
     }
     return clone;
@@ -565,20 +565,20 @@ struct tt_disk_memory *tt_disk_memory_clone(const struct tt_disk_memory *memory)
 
 uint8_t *tt_disk_memory_bytes(struct tt_disk_memory *memory, const char *path, size_t *ret_size)
 {
-    struct name *name = table_find(&memory->seen, path);
+    struct name *name = table_find(&memory->visible, path);
     if (!name || name->inode->directory) {
         return NULL;
     }
-    *ret_size = name->inode->seen_size;
-    return name->inode->seen;
+    *ret_size = name->inode->visible_size;
+    return name->inode->visible;
 }
 
 void tt_disk_memory_rot(struct tt_disk_memory *memory, const char *path, size_t offset,
                         uint8_t mask)
 {
-    struct name *name = table_find(&memory->seen, path);
-    TT_ASSERT(name && offset < name->inode->seen_size);
-    name->inode->seen[offset] ^= mask;
+    struct name *name = table_find(&memory->visible, path);
+    TT_ASSERT(name && offset < name->inode->visible_size);
+    name->inode->visible[offset] ^= mask;
     if (offset < name->inode->durable_size) {
         name->inode->durable[offset] ^= mask;
     }
@@ -588,22 +588,22 @@ void tt_disk_memory_put(struct tt_disk_memory *memory, const char *path, const v
                         size_t size)
 {
     struct inode *inode = inode_new(false);
-    bytes_resize(&inode->seen, &inode->seen_size, size);
+    bytes_resize(&inode->visible, &inode->visible_size, size);
     if (size > 0) {
-        memcpy(inode->seen, bytes, size);
+        memcpy(inode->visible, bytes, size);
         inode_touch(inode, 0, size);
     }
-    inode_settle(inode);
-    table_add(&memory->seen, path, inode);
+    inode_sync(inode);
+    table_add(&memory->visible, path, inode);
     table_add(&memory->durable, path, inode);
     inode_unref(inode);
 }
 
 const char *tt_disk_memory_path(const struct tt_disk_memory *memory, size_t i)
 {
-    for (size_t n = 0; n < memory->seen.count; n++) {
-        if (!memory->seen.names[n].inode->directory && i-- == 0) {
-            return memory->seen.names[n].path;
+    for (size_t n = 0; n < memory->visible.count; n++) {
+        if (!memory->visible.names[n].inode->directory && i-- == 0) {
+            return memory->visible.names[n].path;
         }
     }
     return NULL;

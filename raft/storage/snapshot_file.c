@@ -348,21 +348,21 @@ uint64_t tt_snapshot_file_receiver_offset(const struct tt_snapshot_file_receiver
 }
 
 int tt_snapshot_file_receiver_append(struct tt_snapshot_file_receiver *receiver,
-                                     struct tt_str piece, struct tt_err *err)
+                                     struct tt_str raw, struct tt_err *err)
 {
-    if (piece.len > receiver->handle.size - receiver->offset) {
+    if (raw.len > receiver->handle.size - receiver->offset) {
         return TT_FAIL(err, TT_EPROTO, "the snapshot is larger than offered");
     }
-    int r = tt_disk_write(receiver->file, receiver->offset, piece.ptr, piece.len, err);
+    int r = tt_disk_write(receiver->file, receiver->offset, raw.ptr, raw.len, err);
     if (r != 0) {
         return r;
     }
     uint64_t hashed = receiver->handle.size - TT_SNAPSHOT_HASH_SIZE;
     if (receiver->offset < hashed) {
-        snapshot_hash_add(receiver->hash, piece.ptr,
-                          (size_t)tt_u64_min(piece.len, hashed - receiver->offset));
+        snapshot_hash_add(receiver->hash, raw.ptr,
+                          (size_t)tt_u64_min(raw.len, hashed - receiver->offset));
     }
-    receiver->offset += piece.len;
+    receiver->offset += raw.len;
     if (receiver->offset - receiver->drained >= SNAPSHOT_DRAIN_EVERY) {
         r = tt_disk_drain(receiver->file, receiver->drained, receiver->offset - receiver->drained,
                           err);

@@ -20,7 +20,7 @@ enum {
     TT_SNAPSHOT_HASH_SIZE = 32,
     TT_SNAPSHOT_CONFIGURATION_SIZE_MAX = 64 << 10,
     TT_SNAPSHOT_CHUNK_SIZE = 256 << 10, /* stream bytes per chunk, before compression */
-    TT_SNAPSHOT_PIECE_SIZE_MAX = 1 << 20,
+    TT_SNAPSHOT_RAW_SIZE_MAX = 1 << 20,
     TT_SNAPSHOT_HANDLE_SIZE = 56, /* output of tt_snapshot_handle_encode */
 };
 
@@ -68,7 +68,7 @@ int tt_snapshot_file_receive(const struct tt_disk *disk, const char *dir,
                              struct tt_err *err) TT_MUST_USE;
 uint64_t tt_snapshot_file_receiver_offset(const struct tt_snapshot_file_receiver *receiver);
 int tt_snapshot_file_receiver_append(struct tt_snapshot_file_receiver *receiver,
-                                     struct tt_str piece, struct tt_err *err) TT_MUST_USE;
+                                     struct tt_str raw, struct tt_err *err) TT_MUST_USE;
 int tt_snapshot_file_receiver_commit(struct tt_snapshot_file_receiver *receiver,
                                      struct tt_err *err) TT_MUST_USE;
 void tt_snapshot_file_receiver_free(struct tt_snapshot_file_receiver *receiver);
@@ -89,7 +89,7 @@ int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chun
                           struct tt_err *err) TT_MUST_USE;
 /* Appends raw file bytes at `offset` to `out`, for a peer. Reads `size` bytes, capped at
  * TT_SNAPSHOT_RAW_SIZE_MAX; fewer only at the end of the file. */
-int tt_snapshot_file_piece(struct tt_snapshot_file *file, uint64_t offset, size_t size,
+int tt_snapshot_file_read_raw(struct tt_snapshot_file *file, uint64_t offset, size_t size,
                            struct tt_buf *out, struct tt_err *err) TT_MUST_USE;
 int tt_snapshot_file_verify(struct tt_snapshot_file *file,
                             struct tt_err *err) TT_MUST_USE; /* reads the whole file, then rewinds */
@@ -112,7 +112,7 @@ int tt_snapshot_file_list(const struct tt_disk *disk, const char *dir,
  * between writing and recording), which would otherwise later displace the recorded one. `recorded`
  * is the log's snapshot, with index 0 for none. Call it at startup, before any writer or
  * receiver. */
-int tt_snapshot_file_settle(const struct tt_disk *disk, const char *dir,
+int tt_snapshot_file_clean(const struct tt_disk *disk, const char *dir,
                             const struct tt_snapshot_name *recorded,
                             struct tt_err *err) TT_MUST_USE;
 struct tt_snapshot_retention {

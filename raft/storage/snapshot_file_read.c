@@ -29,7 +29,7 @@ struct tt_snapshot_file {
     bool ended;                           /* everything was verified */
 };
 
-static int damaged(const struct tt_snapshot_file *file, struct tt_err *err, const char *what)
+static int fail_corrupt(const struct tt_snapshot_file *file, struct tt_err *err, const char *what)
 {
     return TT_FAIL(err, TT_ECORRUPT, "snapshot %" PRIu64 ", offset %" PRIu64 ": %s",
                    file->handle.index, file->offset, what);
@@ -41,7 +41,7 @@ static int read_exactly(struct tt_snapshot_file *file, uint64_t offset, void *ou
     size_t got = 0;
     int r = tt_disk_read(file->file, offset, out, size, &got, err);
     if (r == 0 && got != size) {
-        r = damaged(file, err, "the file is truncated");
+        r = fail_corrupt(file, err, "the file is truncated");
     }
     return r;
 }
@@ -66,13 +66,13 @@ static int load_header(struct tt_snapshot_file *file, struct tt_err *err)
     if (!snapshot_header_decode(file->header, &file->meta, &size) ||
         file->meta.index != file->handle.index || file->meta.term != file->handle.term ||
         file->handle.size < SNAPSHOT_SIZE_MIN + (uint64_t)size) {
-        return damaged(file, err, "the header is malformed");
+        return fail_corrupt(file, err, "the header is malformed");
     }
     file->configuration = tt_xmalloc(size + (size_t)1);
     file->meta.configuration = tt_str(file->configuration, size);
     r = read_exactly(file, SNAPSHOT_HEADER_SIZE, file->configuration, size, err);
     if (r == 0 && !snapshot_header_check(file->header, file->meta.configuration)) {
-        r = damaged(file, err, "the header is corrupt");
+        r = fail_corrupt(file, err, "the header is corrupt");
     }
     if (r == 0) {
         r = read_exactly(file, file->handle.size - TT_SNAPSHOT_HASH_SIZE, file->handle.hash,
@@ -123,10 +123,10 @@ static int finish(struct tt_snapshot_file *file, struct tt_err *err)
     uint8_t hash[TT_SNAPSHOT_HASH_SIZE];
     snapshot_hash_end(file->hash, hash);
     if (memcmp(hash, file->handle.hash, sizeof hash) != 0) {
-        return damaged(file, err, "hash mismatch");
+        return fail_corrupt(file, err, "hash mismatch");
     }
     if (file->offset + sizeof hash != file->handle.size) {
-        return damaged(file, err, "the file has trailing bytes");
+        return fail_corrupt(file, err, "the file has trailing bytes");
     }
     file->ended = true;
     return TT_OK;
@@ -153,19 +153,19 @@ int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chun
         return finish(file, err);
     }
     if (packed == 0 || packed > file->packed_max || size == 0 || size > TT_SNAPSHOT_CHUNK_SIZE) {
-        return damaged(file, err, "a chunk's size is out of range");
+        return fail_corrupt(file, err, "a chunk's size is out of range");
     }
     r = read_exactly(file, file->offset + sizeof header, file->packed, packed, err);
     if (r != 0) {
         return r;
     }
     if (tt_crc32c(0, file->packed, packed) != tt_le32_get(header + 8)) {
-        return damaged(file, err, "a chunk is corrupt");
+        return fail_corrupt(file, err, "a chunk is corrupt");
     }
     size_t got =
         ZSTD_decompressDCtx(file->zstd, file->chunk, TT_SNAPSHOT_CHUNK_SIZE, file->packed, packed);
     if (ZSTD_isError(got) || got != size) {
-        return damaged(file, err, "a chunk cannot be decompressed");
+        return fail_corrupt(file, err, "a chunk cannot be decompressed");
     }
     snapshot_hash_add(file->hash, file->packed, packed);
     file->offset += sizeof header + packed;
@@ -173,16 +173,16 @@ int tt_snapshot_file_next(struct tt_snapshot_file *file, struct tt_str *ret_chun
     return TT_OK;
 }
 
-int tt_snapshot_file_piece(struct tt_snapshot_file *file, uint64_t offset, size_t size,
+int tt_snapshot_file_read_raw(struct tt_snapshot_file *file, uint64_t offset, size_t size,
                            struct tt_buf *out, struct tt_err *err)
 {
     size_t got = 0;
-    size = tt_size_min(size, TT_SNAPSHOT_PIECE_SIZE_MAX);
-    char *room = tt_buf_reserve(out, size);
-    if (!room) {
+    size = tt_size_min(size, TT_SNAPSHOT_RAW_SIZE_MAX);
+    char *dest = tt_buf_reserve(out, size);
+    if (!dest) {
         return TT_FAIL(err, TT_ETOOLARGE, "a read of %zu bytes exceeds the buffer limit", size);
     }
-    int r = tt_disk_read(file->file, offset, room, size, &got, err);
+    int r = tt_disk_read(file->file, offset, dest, size, &got, err);
     if (r == 0) {
         out->len += got;
     }
@@ -302,7 +302,7 @@ int tt_snapshot_file_list(const struct tt_disk *disk, const char *dir,
     return r;
 }
 
-int tt_snapshot_file_settle(const struct tt_disk *disk, const char *dir,
+int tt_snapshot_file_clean(const struct tt_disk *disk, const char *dir,
                             const struct tt_snapshot_name *recorded, struct tt_err *err)
 {
     struct tt_snapshot_name names[TT_SNAPSHOT_LIST_MAX];
@@ -336,11 +336,11 @@ static int shrink_slowly(const struct tt_disk *disk, const char *path, struct tt
     }
     const struct tt_clock *clock = tt_clock_real();
     r = tt_disk_size(file, &size, err);
-    for (bool go_on = true; r == 0 && go_on && size > SNAPSHOT_SHRINK;) {
+    for (bool is_running = true; r == 0 && is_running && size > SNAPSHOT_SHRINK;) {
         uint64_t begin_ns = tt_clock_ns(clock);
         size -= SNAPSHOT_SHRINK;
         r = tt_disk_shrink(file, size, err);
-        go_on = tt_pace_rest(pace, SNAPSHOT_SHRINK_WEIGHT * (tt_clock_ns(clock) - begin_ns));
+        is_running = tt_pace_sleep(pace, SNAPSHOT_SHRINK_WEIGHT * (tt_clock_ns(clock) - begin_ns));
     }
     tt_disk_close(file);
     return r;

@@ -58,25 +58,25 @@ struct tt_bytes *peer_encode(uint64_t cluster, Tt__Peer__Message *message)
     return head;
 }
 
-struct tt_bytes *peer_piece_take(struct peer_attachment *attachment, size_t size)
+struct tt_bytes *peer_payload_take(struct peer_attachment *attachment, size_t size)
 {
     size_t at = attachment->at;
     attachment->at += size;
     return tt_bytes_slice(attachment->frame, at, size);
 }
 
-struct tt_bytes *peer_piece_keep(struct peer_attachment *attachment, size_t size)
+struct tt_bytes *peer_payload_keep(struct peer_attachment *attachment, size_t size)
 {
     const struct tt_bytes *frame = attachment->frame;
     if (size >= frame->size / KEEP_SHARE) {
-        return peer_piece_take(attachment, size);
+        return peer_payload_take(attachment, size);
     }
     const uint8_t *from = frame->ptr + attachment->at;
-    peer_piece_skip(attachment, size);
+    peer_payload_skip(attachment, size);
     return tt_bytes_new(from, size);
 }
 
-void peer_piece_skip(struct peer_attachment *attachment, size_t size)
+void peer_payload_skip(struct peer_attachment *attachment, size_t size)
 {
     TT_ASSERT(size <= attachment->frame->size - attachment->at);
     attachment->at += size;
@@ -91,12 +91,12 @@ void peer_message_free(Tt__Peer__Message *message)
 }
 
 /* Consumes a payload of `size` bytes from *left. Returns false if it is too large. */
-static bool piece_valid(size_t size, size_t size_max, struct tt_str *left, struct tt_str *ret_piece)
+static bool payload_valid(size_t size, size_t size_max, struct tt_str *left, struct tt_str *ret_payload)
 {
     if (size > size_max || size > left->len) {
         return false;
     }
-    *ret_piece = tt_str_head(*left, size);
+    *ret_payload = tt_str_head(*left, size);
     *left = tt_str_skip(*left, size);
     return true;
 }
@@ -104,7 +104,7 @@ static bool piece_valid(size_t size, size_t size_max, struct tt_str *left, struc
 static bool entry_valid(const Tt__Peer__Entry *entry, struct tt_str *left)
 {
     struct tt_str payload;
-    if (entry->term == 0 || !piece_valid(entry->size, TT_WAL_ENTRY_SIZE_MAX, left, &payload)) {
+    if (entry->term == 0 || !payload_valid(entry->size, TT_WAL_ENTRY_SIZE_MAX, left, &payload)) {
         return false;
     }
     if (entry->type == RAFT_CHANGE) {
@@ -152,7 +152,7 @@ static bool forward_valid(const Tt__Peer__Forward *forward, struct tt_str *left)
     for (size_t i = 0; i < forward->n_size; i++) {
         struct tt_str command;
         if (forward->size[i] == 0 || forward->timeout_ms[i] > PEER_TIMEOUT_MS_MAX ||
-            !piece_valid(forward->size[i], TT_NODE_COMMAND_SIZE_MAX, left, &command)) {
+            !payload_valid(forward->size[i], TT_NODE_COMMAND_SIZE_MAX, left, &command)) {
             return false;
         }
     }
@@ -184,12 +184,12 @@ static bool member_info_valid(const Tt__Peer__MemberInfo *info)
            strnlen(info->api_address, TT_ADDRESS_SIZE) < TT_ADDRESS_SIZE;
 }
 
-static bool snapshot_piece_valid(const Tt__Peer__SnapshotPiece *piece, struct tt_str *left)
+static bool snapshot_chunk_valid(const Tt__Peer__SnapshotPiece *chunk, struct tt_str *left)
 {
     struct tt_str bytes;
-    return piece->term > 0 && piece->index > 0 &&
-           piece->offset <= UINT64_MAX - PEER_PIECE_SIZE_MAX &&
-           piece_valid(piece->size, PEER_PIECE_SIZE_MAX, left, &bytes);
+    return chunk->term > 0 && chunk->index > 0 &&
+           chunk->offset <= UINT64_MAX - PEER_CHUNK_SIZE_MAX &&
+           payload_valid(chunk->size, PEER_CHUNK_SIZE_MAX, left, &bytes);
 }
 
 static bool raft_body_valid(const Tt__Peer__Message *message, struct tt_str *left)
@@ -211,7 +211,7 @@ static bool raft_body_valid(const Tt__Peer__Message *message, struct tt_str *lef
         return message->snapshot_offer->term > 0 &&
                snapshot_valid(message->snapshot_offer->snapshot);
     case TT__PEER__MESSAGE__BODY_SNAPSHOT_PIECE:
-        return snapshot_piece_valid(message->snapshot_piece, left);
+        return snapshot_chunk_valid(message->snapshot_piece, left);
     default:
         return false;
     }

@@ -20,12 +20,12 @@
 enum {
     PEER_FRAME_SIZE_MAX = 8 << 20,
     PEER_HEAD_SIZE_MAX = 16 << 10,         /* encoded message */
-    PEER_PIECES_MAX = 255,                 /* per attachment */
+    PEER_PAYLOADS_MAX = 255,                 /* per attachment */
     PEER_ENTRIES_MAX = 64,                 /* per AppendEntries */
     PEER_COMMANDS_MAX = 255,               /* per Forward */
     PEER_ATTACHMENT_SIZE_TARGET = 1 << 20, /* senders start a new frame above this size */
     PEER_TEXT_SIZE_MAX = 256,
-    PEER_PIECE_SIZE_MAX = 1 << 20,
+    PEER_CHUNK_SIZE_MAX = 1 << 20,
     PEER_TIMEOUT_MS_MAX = 3600 * 1000,
 };
 
@@ -41,11 +41,11 @@ int peer_decode(uint64_t cluster, struct tt_bytes *frame, Tt__Peer__Message **re
                 struct peer_attachment *ret_attachment, struct tt_err *err) TT_MUST_USE;
 void peer_message_free(Tt__Peer__Message *message); /* accepts NULL */
 /* Returns the next payload as a slice, for short-lived use: it keeps the whole frame in memory. */
-struct tt_bytes *peer_piece_take(struct peer_attachment *attachment, size_t size);
+struct tt_bytes *peer_payload_take(struct peer_attachment *attachment, size_t size);
 /* Returns the next payload for long-term use. Copies it if needed, so that it retains at most a few
  * times its own size. */
-struct tt_bytes *peer_piece_keep(struct peer_attachment *attachment, size_t size);
-void peer_piece_skip(struct peer_attachment *attachment, size_t size);
+struct tt_bytes *peer_payload_keep(struct peer_attachment *attachment, size_t size);
+void peer_payload_skip(struct peer_attachment *attachment, size_t size);
 
 /* Convert snapshot metadata to and from its wire form. The result of peer_snapshot_to_wire borrows
  * from `snapshot`. */

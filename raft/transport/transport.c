@@ -38,44 +38,44 @@ struct reach_msg {
 
 static void reach_run(struct tt_msg *msg)
 {
-    struct reach_msg *told = TT_CONTAINER_OF(msg, struct reach_msg, msg);
-    const struct tt_transport_config *config = &told->transport->config;
-    config->reach(config->ctx, told->peer_id, told->reach);
-    tt_free(told);
+    struct reach_msg *notice = TT_CONTAINER_OF(msg, struct reach_msg, msg);
+    const struct tt_transport_config *config = &notice->transport->config;
+    config->reach(config->ctx, notice->peer_id, notice->reach);
+    tt_free(notice);
 }
 
-void tt_transport_tell_reach(struct tt_transport *transport, uint64_t peer_id,
+void tt_transport_report_reach(struct tt_transport *transport, uint64_t peer_id,
                              enum tt_transport_reach reach)
 {
     if (transport->config.reach == NULL) {
         return;
     }
-    struct reach_msg *told = TT_NEW(struct reach_msg);
-    told->msg.run = reach_run;
-    told->transport = transport;
-    told->peer_id = peer_id;
-    told->reach = reach;
-    if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is shutting down */
+    struct reach_msg *notice = TT_NEW(struct reach_msg);
+    notice->msg.run = reach_run;
+    notice->transport = transport;
+    notice->peer_id = peer_id;
+    notice->reach = reach;
+    if (tt_mailbox_post_response(transport->config.deliver_to, &notice->msg) != 0) {
+        tt_free(notice); /* the core is shutting down */
     }
 }
 
-static void disowned_run(struct tt_msg *msg)
+static void mismatch_run(struct tt_msg *msg)
 {
-    struct reach_msg *told = TT_CONTAINER_OF(msg, struct reach_msg, msg);
-    const struct tt_transport_config *config = &told->transport->config;
-    config->disowned(config->ctx, told->peer_id);
-    tt_free(told);
+    struct reach_msg *notice = TT_CONTAINER_OF(msg, struct reach_msg, msg);
+    const struct tt_transport_config *config = &notice->transport->config;
+    config->incarnation_mismatch(config->ctx, notice->peer_id);
+    tt_free(notice);
 }
 
-void tt_transport_tell_disowned(struct tt_transport *transport, uint64_t peer_id)
+void tt_transport_report_mismatch(struct tt_transport *transport, uint64_t peer_id)
 {
-    struct reach_msg *told = TT_NEW(struct reach_msg);
-    told->msg.run = disowned_run;
-    told->transport = transport;
-    told->peer_id = peer_id;
-    if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is shutting down */
+    struct reach_msg *notice = TT_NEW(struct reach_msg);
+    notice->msg.run = mismatch_run;
+    notice->transport = transport;
+    notice->peer_id = peer_id;
+    if (tt_mailbox_post_response(transport->config.deliver_to, &notice->msg) != 0) {
+        tt_free(notice); /* the core is shutting down */
     }
 }
 
@@ -88,24 +88,24 @@ struct removed_msg {
 
 static void removed_run(struct tt_msg *msg)
 {
-    struct removed_msg *told = TT_CONTAINER_OF(msg, struct removed_msg, msg);
-    const struct tt_transport_config *config = &told->transport->config;
-    config->removed(config->ctx, told->peer_id, told->index);
-    tt_free(told);
+    struct removed_msg *notice = TT_CONTAINER_OF(msg, struct removed_msg, msg);
+    const struct tt_transport_config *config = &notice->transport->config;
+    config->removed(config->ctx, notice->peer_id, notice->index);
+    tt_free(notice);
 }
 
-void tt_transport_tell_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index)
+void tt_transport_report_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index)
 {
     if (transport->config.removed == NULL) {
         return;
     }
-    struct removed_msg *told = TT_NEW(struct removed_msg);
-    told->msg.run = removed_run;
-    told->transport = transport;
-    told->peer_id = peer_id;
-    told->index = index;
-    if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is shutting down */
+    struct removed_msg *notice = TT_NEW(struct removed_msg);
+    notice->msg.run = removed_run;
+    notice->transport = transport;
+    notice->peer_id = peer_id;
+    notice->index = index;
+    if (tt_mailbox_post_response(transport->config.deliver_to, &notice->msg) != 0) {
+        tt_free(notice); /* the core is shutting down */
     }
 }
 
@@ -117,14 +117,14 @@ struct stats_msg {
 
 static void stats_run(struct tt_msg *msg)
 {
-    struct stats_msg *told = TT_CONTAINER_OF(msg, struct stats_msg, msg);
-    const struct tt_transport_config *config = &told->transport->config;
-    told->stats.dropped_count += told->transport->refused_posts;
-    config->stats(config->ctx, &told->stats);
-    tt_free(told);
+    struct stats_msg *notice = TT_CONTAINER_OF(msg, struct stats_msg, msg);
+    const struct tt_transport_config *config = &notice->transport->config;
+    notice->stats.dropped_count += notice->transport->rejected_posts;
+    config->stats(config->ctx, &notice->stats);
+    tt_free(notice);
 }
 
-static void tell_stats(struct tt_transport *transport)
+static void report_stats(struct tt_transport *transport)
 {
     struct tt_transport_stats *stats = &transport->stats;
     struct tt_list *head = &transport->peers;
@@ -136,16 +136,16 @@ static void tell_stats(struct tt_transport *transport)
         }
     }
     if (transport->config.stats == NULL ||
-        memcmp(stats, &transport->stats_told, sizeof *stats) == 0) {
+        memcmp(stats, &transport->stats_reported, sizeof *stats) == 0) {
         return;
     }
-    struct stats_msg *told = TT_NEW(struct stats_msg);
-    told->msg.run = stats_run;
-    told->transport = transport;
-    told->stats = *stats;
-    transport->stats_told = *stats;
-    if (tt_mailbox_post_answer(transport->config.deliver_to, &told->msg) != 0) {
-        tt_free(told); /* the core is shutting down */
+    struct stats_msg *notice = TT_NEW(struct stats_msg);
+    notice->msg.run = stats_run;
+    notice->transport = transport;
+    notice->stats = *stats;
+    transport->stats_reported = *stats;
+    if (tt_mailbox_post_response(transport->config.deliver_to, &notice->msg) != 0) {
+        tt_free(notice); /* the core is shutting down */
     }
 }
 
@@ -168,7 +168,7 @@ void tt_transport_delivery_run(struct tt_msg *msg)
     delivery->payload = NULL;
     delivery->msg.run = confirm_run;
     if (delivery->confirm_size == 0 ||
-        tt_mailbox_post_answer(tt_loop_mailbox(transport->loop), &delivery->msg) != 0) {
+        tt_mailbox_post_response(tt_loop_mailbox(transport->loop), &delivery->msg) != 0) {
         tt_free(delivery);
     }
 }
@@ -180,9 +180,9 @@ struct stopped_msg {
 
 static void stopped_run(struct tt_msg *msg)
 {
-    struct stopped_msg *told = TT_CONTAINER_OF(msg, struct stopped_msg, msg);
-    struct tt_transport *transport = told->transport;
-    tt_free(told);
+    struct stopped_msg *notice = TT_CONTAINER_OF(msg, struct stopped_msg, msg);
+    struct tt_transport *transport = notice->transport;
+    tt_free(notice);
     transport->stopped(transport->stopped_ctx); /* may free the transport */
 }
 
@@ -193,10 +193,10 @@ void tt_transport_release(struct tt_transport *transport)
         return;
     }
     TT_ASSERT(transport->stopping && tt_list_empty(&transport->inbounds));
-    struct stopped_msg *told = TT_NEW(struct stopped_msg);
-    told->msg.run = stopped_run;
-    told->transport = transport;
-    int r = tt_mailbox_post_answer(transport->config.deliver_to, &told->msg);
+    struct stopped_msg *notice = TT_NEW(struct stopped_msg);
+    notice->msg.run = stopped_run;
+    notice->transport = transport;
+    int r = tt_mailbox_post_response(transport->config.deliver_to, &notice->msg);
     TT_ASSERT(r == 0); /* the caller must keep it open until `stopped` */
 }
 
@@ -246,7 +246,7 @@ void tt_transport_send(struct tt_transport *transport, uint64_t peer_id,
     }
     TT_ASSERT(frame->size - TT_FRAME_HEADER_SIZE <= TT_TRANSPORT_FRAME_SIZE_MAX);
     if (tt_loop_post(transport->loop, &frame->msg) != 0) {
-        transport->refused_posts++;
+        transport->rejected_posts++;
         tt_transport_frame_free(frame);
     }
 }
@@ -287,7 +287,7 @@ static void remove_absent(struct tt_transport *transport, const struct peers_msg
 }
 
 /* Aborts accepted connections whose peer table entry was removed or renamed. */
-static void abort_strangers(struct tt_transport *transport)
+static void abort_stale_inbounds(struct tt_transport *transport)
 {
     struct tt_list *head = &transport->inbounds;
     for (struct tt_list *node = head->next; node != head; node = node->next) {
@@ -314,7 +314,7 @@ static void peers_run(struct tt_msg *msg)
                 tt_transport_peer_add(transport, member);
             }
         }
-        abort_strangers(transport);
+        abort_stale_inbounds(transport);
     }
     tt_free(table);
 }
@@ -333,7 +333,7 @@ void tt_transport_set_peers(struct tt_transport *transport, const struct tt_memb
             table->members[table->count++] = members[i];
         }
     }
-    if (tt_mailbox_post_answer(tt_loop_mailbox(transport->loop), &table->msg) != 0) {
+    if (tt_mailbox_post_response(tt_loop_mailbox(transport->loop), &table->msg) != 0) {
         tt_free(table); /* stopped: there are no connections to update */
     }
 }
@@ -347,23 +347,23 @@ struct committed_msg {
 
 static void committed_run(struct tt_msg *msg)
 {
-    struct committed_msg *told = TT_CONTAINER_OF(msg, struct committed_msg, msg);
-    struct tt_transport *transport = told->transport;
-    transport->committed = told->membership;
-    transport->committed_index = told->index;
-    tt_free(told);
+    struct committed_msg *notice = TT_CONTAINER_OF(msg, struct committed_msg, msg);
+    struct tt_transport *transport = notice->transport;
+    transport->committed = notice->membership;
+    transport->committed_index = notice->index;
+    tt_free(notice);
 }
 
 void tt_transport_set_committed(struct tt_transport *transport, uint64_t index,
                                 const struct tt_membership *membership)
 {
-    struct committed_msg *told = TT_NEW(struct committed_msg);
-    told->msg.run = committed_run;
-    told->transport = transport;
-    told->index = index;
-    told->membership = *membership;
-    if (tt_mailbox_post_answer(tt_loop_mailbox(transport->loop), &told->msg) != 0) {
-        tt_free(told); /* stopped: no more connections are accepted */
+    struct committed_msg *notice = TT_NEW(struct committed_msg);
+    notice->msg.run = committed_run;
+    notice->transport = transport;
+    notice->index = index;
+    notice->membership = *membership;
+    if (tt_mailbox_post_response(tt_loop_mailbox(transport->loop), &notice->msg) != 0) {
+        tt_free(notice); /* stopped: no more connections are accepted */
     }
 }
 
@@ -373,7 +373,7 @@ static void on_turn(void *ctx)
 {
     struct tt_transport *transport = ctx;
     while (!tt_list_empty(&transport->dirty)) {
-        tt_transport_link_flush(TT_CONTAINER_OF(transport->dirty.next, struct link, dirty_node));
+        tt_transport_link_flush(TT_CONTAINER_OF(transport->dirty.next, struct site_agent, dirty_node));
     }
 }
 
@@ -383,29 +383,29 @@ static bool is_revoked(struct tt_tls_context *tls, const struct tt_tls_stream *s
     return identity != NULL && tt_tls_context_is_revoked(tls, identity);
 }
 
-static void cut_revoked_peer(struct peer *peer)
+static void close_revoked_peer(struct peer *peer)
 {
     struct tt_transport *transport = peer->transport;
     for (unsigned i = 0; i < CHANNEL_COUNT; i++) {
-        struct link *link = &peer->links[i];
+        struct site_agent *link = &peer->links[i];
         if (link->stream != NULL && is_revoked(transport->config.client_tls, link->stream)) {
             transport->stats.cut_count++;
-            tt_transport_link_cut(link);
+            tt_transport_link_reset(link);
         }
     }
 }
 
 /* Closes the connections whose certificate was revoked since the last sweep. */
-static void cut_revoked(struct tt_transport *transport)
+static void close_revoked(struct tt_transport *transport)
 {
     struct tt_list *head = &transport->peers;
     for (struct tt_list *node = head->next; node != head; node = node->next) {
-        cut_revoked_peer(TT_CONTAINER_OF(node, struct peer, node));
+        close_revoked_peer(TT_CONTAINER_OF(node, struct peer, node));
     }
     head = &transport->inbounds;
     for (struct tt_list *node = head->next; node != head; node = node->next) {
         struct inbound *inbound = TT_CONTAINER_OF(node, struct inbound, node);
-        if (!inbound->doomed && inbound->peer_id != 0 && /* hello_check covers connections before the hello */
+        if (!inbound->is_aborted && inbound->peer_id != 0 && /* hello_check covers connections before the hello */
             is_revoked(transport->config.server_tls, inbound->stream)) {
             transport->stats.cut_count++;
             tt_transport_inbound_abort(inbound);
@@ -424,8 +424,8 @@ static void on_sweep(struct tt_timer *timer)
             tt_transport_inbound_abort(inbound);
         }
     }
-    cut_revoked(transport);
-    tell_stats(transport);
+    close_revoked(transport);
+    report_stats(transport);
 }
 
 static void on_sweep_closed(struct tt_timer *timer)
@@ -442,7 +442,7 @@ static void close_all(void *ctx)
 {
     struct tt_transport *transport = ctx;
     transport->stopping = true;
-    tell_stats(transport);
+    report_stats(transport);
     tt_tls_listener_close(transport->listener, on_listener_closed, transport);
     transport->listener = NULL;
     tt_timer_close(&transport->sweep, on_sweep_closed);
@@ -523,7 +523,7 @@ int tt_transport_new(const struct tt_transport_config *config, struct tt_transpo
                      struct tt_err *err)
 {
     TT_ASSERT(config->self_id > 0 && config->received != NULL && config->deliver_to != NULL);
-    TT_ASSERT(config->incarnation != 0 && config->book != NULL && config->disowned != NULL);
+    TT_ASSERT(config->incarnation != 0 && config->peer_directory != NULL && config->incarnation_mismatch != NULL);
     struct tt_transport *transport = TT_NEW(struct tt_transport);
     tt_list_init(&transport->peers);
     tt_list_init(&transport->inbounds);
@@ -534,7 +534,7 @@ int tt_transport_new(const struct tt_transport_config *config, struct tt_transpo
         tt_free(transport);
         return TT_WRAP(err, r, "set up the peer transport");
     }
-    transport->strangers = tt_strangers_new(STRANGERS_MAX);
+    transport->unauth_set = tt_unauth_set_new(UNAUTH_MAX);
     (void)tt_tls_context_ref(config->server_tls); /* the copied config holds the same pointers */
     (void)tt_tls_context_ref(config->client_tls);
     *ret_transport = transport;
@@ -571,7 +571,7 @@ void tt_transport_free(struct tt_transport *transport)
     }
     tt_loop_free(transport->loop);
     TT_ASSERT(transport->pending == 0);
-    tt_strangers_free(transport->strangers);
+    tt_unauth_set_free(transport->unauth_set);
     tt_tls_context_unref(transport->config.server_tls);
     tt_tls_context_unref(transport->config.client_tls);
     tt_free(transport);

@@ -63,7 +63,7 @@ struct tt_transport_stats {
 struct tt_transport_config {
     uint64_t self_id;          /* this server's member ID; never 0 */
     uint64_t incarnation;      /* of the local data directory; never 0 */
-    struct tt_peer_book *book; /* borrowed exclusively; the peers' incarnations */
+    struct tt_peer_directory *peer_directory; /* borrowed exclusively; the peers' incarnations */
     const char *cluster;       /* SPIFFE trust domain; all strings are copied */
     const char *cluster_id;    /* peers with another ID are rejected; at most 63 bytes */
     const char *host;          /* numeric address to listen on */
@@ -80,7 +80,7 @@ struct tt_transport_config {
     void (*reach)(void *ctx, uint64_t peer_id, enum tt_transport_reach reach); /* may be NULL */
     /* Reports that the peer has recorded another incarnation for this member, which must therefore
      * stop. */
-    void (*disowned)(void *ctx, uint64_t peer_id);
+    void (*incarnation_mismatch)(void *ctx, uint64_t peer_id);
     /* Reports that, according to a known and dialled peer, the configuration committed at `index`
      * excludes this server (membership.h). May be NULL. */
     void (*removed)(void *ctx, uint64_t peer_id, uint64_t index);

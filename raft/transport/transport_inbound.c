@@ -23,8 +23,8 @@
 
 void tt_transport_inbound_abort(struct inbound *inbound)
 {
-    if (!inbound->doomed) {
-        inbound->doomed = true;
+    if (!inbound->is_aborted) {
+        inbound->is_aborted = true;
         tt_tls_stream_abort(inbound->stream);
     }
 }
@@ -38,12 +38,12 @@ static int incarnation_check(struct tt_transport *transport, struct peer *peer,
     const struct tt_transport_config *config = &transport->config;
     if (hello->to_incarnation != 0 && hello->to_incarnation != config->incarnation) {
         if (peer->role != TT_ROLE_SPARE) {
-            tt_transport_tell_disowned(transport, peer->id);
+            tt_transport_report_mismatch(transport, peer->id);
         }
         return TT_FAIL(err, TT_EFORBIDDEN, "%s knows this member by another data directory",
                        peer->name);
     }
-    int r = tt_peer_book_meet(config->book, hello->from, hello->from_incarnation, err);
+    int r = tt_peer_directory_register(config->peer_directory, hello->from, hello->from_incarnation, err);
     if (r == TT_ECONFLICT) {
         tt_transport_link_dial_now(&peer->links[TT_TRANSPORT_FAST]);
     }
@@ -51,7 +51,7 @@ static int incarnation_check(struct tt_transport *transport, struct peer *peer,
 }
 
 /* Sends the removal notice and closes the connection. */
-static void tell_removed(struct inbound *inbound)
+static void send_removed(struct inbound *inbound)
 {
     uint8_t *index;
     uint8_t header[TT_FRAME_HEADER_SIZE];
@@ -64,7 +64,7 @@ static void tell_removed(struct inbound *inbound)
     }
     TT_ASSERT(r == 0); /* the only bytes ever written */
     tt_bytes_unref(payload);
-    inbound->doomed = true;
+    inbound->is_aborted = true;
     tt_tls_stream_close(inbound->stream);
 }
 
@@ -85,7 +85,7 @@ static int hello_check(struct inbound *inbound, const struct tt_hello *hello,
     }
     if (tt_membership_proves_removed(&transport->committed, transport->committed_index,
                                      hello->from)) {
-        tell_removed(inbound);
+        send_removed(inbound);
         return TT_FAIL(err, TT_EFORBIDDEN, "%s connected as member %llu, which was removed",
                        identity->uri, (unsigned long long)hello->from);
     }
@@ -132,7 +132,7 @@ static int accept_peer(struct inbound *inbound, const struct tt_frame *frame, st
     if (r != 0) {
         return r;
     }
-    tt_stranger_remove(&inbound->stranger);
+    tt_unauth_conn_remove(&inbound->unauth);
     inbound->peer_id = hello.from;
     inbound->channel = hello.channel;
     inbound->reader.size_max = TT_TRANSPORT_FRAME_SIZE_MAX;
@@ -203,10 +203,10 @@ static void chain_free(struct tt_msg *first)
 static void chain_post(struct inbound *inbound, struct tt_msg *first, struct tt_msg *last)
 {
     struct tt_transport *transport = inbound->transport;
-    if (first != NULL && tt_mailbox_post_answers(transport->config.deliver_to, first, last) != 0) {
+    if (first != NULL && tt_mailbox_post_responses(transport->config.deliver_to, first, last) != 0) {
         chain_free(first); /* the core is shutting down and has closed its mailbox */
     }
-    if (!inbound->paused && !inbound->doomed && inbound->peer_id != 0 &&
+    if (!inbound->paused && !inbound->is_aborted && inbound->peer_id != 0 &&
         window_is_full(transport, intake_of(inbound))) {
         inbound->paused = true;
         tt_tls_stream_pause(inbound->stream, true);
@@ -215,7 +215,7 @@ static void chain_post(struct inbound *inbound, struct tt_msg *first, struct tt_
 
 /* Handles all complete frames of one read. Returns a negative code if the connection must be
  * closed. */
-static int take_frames(struct inbound *inbound, struct tt_str bytes, struct tt_err *err)
+static int handle_frames(struct inbound *inbound, struct tt_str bytes, struct tt_err *err)
 {
     struct tt_msg *first = NULL;
     struct tt_msg *last = NULL;
@@ -249,11 +249,11 @@ static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes
 {
     struct inbound *inbound = ctx;
     struct tt_err err;
-    if (inbound->doomed) {
+    if (inbound->is_aborted) {
         return;
     }
     tt_err_init(&err);
-    int r = take_frames(inbound, bytes, &err);
+    int r = handle_frames(inbound, bytes, &err);
     if (r < 0) {
         struct tt_transport_stats *stats = &inbound->transport->stats;
         stats->invalid_count++;
@@ -271,18 +271,18 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
         inbound->transport->stats.invalid_count++;
         tt_transport_inbound_abort(inbound);
     }
-    tt_stranger_progress(&inbound->stranger);
+    tt_unauth_conn_progress(&inbound->unauth);
 }
 
 static void on_closed(void *ctx, struct tt_tls_stream *stream, const struct tt_err *err)
 {
     struct inbound *inbound = ctx;
     struct tt_transport *transport = inbound->transport;
-    if (err != NULL && !inbound->doomed) {
+    if (err != NULL && !inbound->is_aborted) {
         TT_LOG(TT_LOG_DEBUG, "transport", "incoming connection ended",
                TT_F_C("remote", tt_tls_stream_remote(stream)), TT_F_ERR(err));
     }
-    tt_stranger_remove(&inbound->stranger);
+    tt_unauth_conn_remove(&inbound->unauth);
     tt_list_remove(&inbound->node);
     tt_frame_reader_fini(&inbound->reader);
     tt_free(inbound);
@@ -299,7 +299,7 @@ void tt_transport_accept(void *ctx, int fd, const char *remote)
         .loop = transport->loop,
         .tls = transport->config.server_tls,
         .write_queue_max = 4 * TT_FRAME_HEADER_SIZE,
-        .stranger = &inbound->stranger,
+        .unauth = &inbound->unauth,
         .handshake_timeout_ms = transport->config.user_timeout_ms,
         .user_timeout_ms = transport->config.user_timeout_ms,
         .events = {on_opened, on_data, NULL, on_closed},
@@ -314,11 +314,11 @@ void tt_transport_accept(void *ctx, int fd, const char *remote)
         tt_free(inbound);
         return;
     }
-    struct tt_stranger *leaver = tt_strangers_add(transport->strangers, &inbound->stranger, remote);
-    if (leaver != NULL) {
-        struct inbound *gone = TT_CONTAINER_OF(leaver, struct inbound, stranger);
-        gone->doomed = true; /* may already be set, while a removal notice is sent */
-        tt_tls_stream_abort(gone->stream);
+    struct tt_unauth_conn *victim = tt_unauth_set_add(transport->unauth_set, &inbound->unauth, remote);
+    if (victim != NULL) {
+        struct inbound *evicted = TT_CONTAINER_OF(victim, struct inbound, unauth);
+        evicted->is_aborted = true; /* may already be set, while a removal notice is sent */
+        tt_tls_stream_abort(evicted->stream);
     }
     tt_list_push_back(&transport->inbounds, &inbound->node);
     transport->pending++;
@@ -357,7 +357,7 @@ void tt_transport_intake_confirm(struct tt_transport *transport, uint64_t serial
     for (struct tt_list *node = head->next; node != head; node = node->next) {
         struct inbound *inbound = TT_CONTAINER_OF(node, struct inbound, node);
         if (inbound->peer_id == peer->id && inbound->channel == channel && inbound->paused &&
-            !inbound->doomed) {
+            !inbound->is_aborted) {
             inbound->paused = false;
             tt_tls_stream_pause(inbound->stream, false);
         }

@@ -16,7 +16,7 @@
 
 enum {
     CHANNEL_COUNT = 2,
-    STRANGERS_MAX = 256,           /* connections without an accepted hello */
+    UNAUTH_MAX = 256,           /* connections without an accepted hello */
     STREAM_QUEUE_SIZE = 512 << 10, /* bytes of a peer's queue that a stream may buffer */
     REDIAL_MS = 10,                /* delay after an accepted connection ends */
     FRAME_COST = 64                /* bytes charged per frame beyond its payload */
@@ -41,12 +41,12 @@ enum link_state {
     LINK_BACKOFF, /* waiting to redial */
     LINK_DIALING, /* until the peer accepts the hello */
     LINK_READY,
-    LINK_GONE /* closing permanently */
+    LINK_CLOSED /* closing permanently */
 };
 
 struct peer;
 /* The outgoing connection to a peer on one channel. */
-struct link {
+struct site_agent {
     struct peer *peer;                 /* borrowed; contains this link */
     enum tt_transport_channel channel; /* FAST is always dialled, BULK on first use */
     enum link_state state;             /* frames are sent only in LINK_READY */
@@ -80,7 +80,7 @@ struct peer {
     char host[TT_ADDRESS_SIZE];           /* parsed from `address` */
     uint16_t port;                        /* parsed from `address` */
     enum tt_member_role role;             /* from the newest peer table */
-    struct link links[CHANNEL_COUNT];     /* indexed by channel */
+    struct site_agent links[CHANNEL_COUNT];     /* indexed by channel */
     struct intake intakes[CHANNEL_COUNT]; /* indexed by channel */
     uint32_t pending;                     /* open streams and timers; freed at 0 once removed */
     bool removed;                         /* closing permanently; not in any list */
@@ -91,13 +91,13 @@ struct inbound {
     struct tt_list node;            /* in transport.inbounds */
     struct tt_transport *transport; /* borrowed */
     struct tt_tls_stream *stream;   /* frees itself; its `closed` callback frees this struct */
-    struct tt_stranger stranger;    /* evictable until a valid hello */
+    struct tt_unauth_conn unauth;    /* evictable until a valid hello */
     struct tt_frame_reader reader;
     uint64_t peer_id;               /* 0 until a valid hello */
     uint8_t channel;                /* from its hello; enum tt_transport_channel */
     uint64_t opened_ms;             /* for the hello timeout */
     bool paused;                    /* reading is paused until the core catches up */
-    bool doomed;                    /* aborted: deliver nothing more */
+    bool is_aborted;                    /* aborted: deliver nothing more */
 };
 
 struct tt_transport {
@@ -115,14 +115,14 @@ struct tt_transport {
     struct tt_list peers;                 /* struct peer */
     struct tt_list inbounds;              /* struct inbound */
     struct tt_list dirty;                 /* struct link */
-    struct tt_strangers *strangers;       /* owned; the inbounds without an accepted hello */
+    struct tt_unauth_set *unauth_set;       /* owned; the inbounds without an accepted hello */
     uint64_t intake_serial;               /* last serial assigned */
     uint32_t pending;                     /* live handles, streams and peers; stopped at 0 */
     bool stopping;                        /* no further dialling or accepting */
     bool started;                         /* core */
     struct tt_transport_stats stats;      /* net loop */
-    struct tt_transport_stats stats_told; /* last reported to the core */
-    uint64_t refused_posts;               /* core: frames dropped because the net mailbox was full */
+    struct tt_transport_stats stats_reported; /* last reported to the core */
+    uint64_t rejected_posts;               /* core: frames dropped because the net mailbox was full */
     void (*stopped)(void *ctx);           /* set before the loop is stopped */
     void *stopped_ctx;
 };
@@ -130,10 +130,10 @@ struct tt_transport {
 /* Outgoing side. */
 void tt_transport_peer_add(struct tt_transport *transport, const struct tt_member *member);
 void tt_transport_peer_remove(struct peer *peer);
-void tt_transport_link_enqueue(struct link *link, struct out_frame *frame); /* takes ownership of `frame` */
-void tt_transport_link_flush(struct link *link);
-void tt_transport_link_dial_now(struct link *link); /* the peer is up: skip the backoff */
-void tt_transport_link_cut(struct link *link); /* closes the connection, which is redialled */
+void tt_transport_link_enqueue(struct site_agent *link, struct out_frame *frame); /* takes ownership of `frame` */
+void tt_transport_link_flush(struct site_agent *link);
+void tt_transport_link_dial_now(struct site_agent *link); /* the peer is up: skip the backoff */
+void tt_transport_link_reset(struct site_agent *link); /* closes the connection, which is redialled */
 void tt_transport_frame_free(struct out_frame *frame);
 
 /* Incoming side. */
@@ -144,9 +144,9 @@ void tt_transport_intake_confirm(struct tt_transport *transport, uint64_t serial
 /* Shared. */
 struct peer *tt_transport_peer_find(struct tt_transport *transport, uint64_t id);
 void tt_transport_release(struct tt_transport *transport); /* decrements `pending` */
-void tt_transport_tell_disowned(struct tt_transport *transport, uint64_t peer_id);
-void tt_transport_tell_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index);
-void tt_transport_tell_reach(struct tt_transport *transport, uint64_t peer_id,
+void tt_transport_report_mismatch(struct tt_transport *transport, uint64_t peer_id);
+void tt_transport_report_removed(struct tt_transport *transport, uint64_t peer_id, uint64_t index);
+void tt_transport_report_reach(struct tt_transport *transport, uint64_t peer_id,
                              enum tt_transport_reach reach);
 
 /* A frame posted to the core, which may post it back as a confirmation. */

@@ -17,7 +17,7 @@
  * limit, the connection is aborted and the queue dropped. If the peer rejects or disconnects, the
  * backoff doubles, with jitter, until a hello is accepted. */
 
-static void link_dial(struct link *link);
+static void link_dial(struct site_agent *link);
 
 void tt_transport_frame_free(struct out_frame *frame)
 {
@@ -27,7 +27,7 @@ void tt_transport_frame_free(struct out_frame *frame)
     tt_free(frame);
 }
 
-static struct tt_transport *transport_of(const struct link *link)
+static struct tt_transport *transport_of(const struct site_agent *link)
 {
     return link->peer->transport;
 }
@@ -37,7 +37,7 @@ static size_t cost_of(const struct out_frame *frame)
     return frame->size + FRAME_COST;
 }
 
-static void queue_remove(struct link *link, struct out_frame *frame)
+static void queue_remove(struct site_agent *link, struct out_frame *frame)
 {
     TT_ASSERT(link->queue_size >= cost_of(frame));
     link->queue_size -= cost_of(frame);
@@ -49,7 +49,7 @@ static void queue_remove(struct link *link, struct out_frame *frame)
     link->offset = 0;
 }
 
-static void queue_drop(struct link *link)
+static void queue_drop(struct site_agent *link)
 {
     while (!tt_list_empty(&link->queue)) {
         transport_of(link)->stats.dropped_count++;
@@ -70,7 +70,7 @@ static void peer_release(struct peer *peer)
     tt_transport_release(transport);
 }
 
-static void mark_dirty(struct link *link)
+static void mark_dirty(struct site_agent *link)
 {
     if (tt_list_empty(&link->dirty_node)) {
         tt_list_push_back(&transport_of(link)->dirty, &link->dirty_node);
@@ -78,34 +78,34 @@ static void mark_dirty(struct link *link)
 }
 
 /* Returns the next bytes to write of the oldest frame: its header, then its parts. */
-static struct tt_str piece_of(struct link *link, struct out_frame *frame)
+static struct tt_str next_chunk(struct site_agent *link, struct out_frame *frame)
 {
     if (!link->started) {
         tt_frame_header(frame->header, frame->type, frame->parts, frame->part_count);
         link->started = true;
     }
-    struct tt_str piece = tt_str((const char *)frame->header, TT_FRAME_HEADER_SIZE);
+    struct tt_str chunk = tt_str((const char *)frame->header, TT_FRAME_HEADER_SIZE);
     if (link->part_at > 0) {
         const struct tt_bytes *part = frame->parts[link->part_at - 1];
-        piece = tt_str((const char *)part->ptr, part->size);
+        chunk = tt_str((const char *)part->ptr, part->size);
     }
-    return tt_str_skip(piece, link->offset);
+    return tt_str_skip(chunk, link->offset);
 }
 
 /* Moves as much as fits from the queue into the stream. */
-static void pump(struct link *link)
+static void pump(struct site_agent *link)
 {
     while (link->stream != NULL && !tt_list_empty(&link->queue)) {
         struct out_frame *frame = TT_CONTAINER_OF(link->queue.next, struct out_frame, node);
-        struct tt_str piece = piece_of(link, frame);
-        size_t room = STREAM_QUEUE_SIZE - tt_tls_stream_queued(link->stream);
-        size_t size = tt_size_min(piece.len, room);
-        if (tt_tls_stream_write(link->stream, tt_str_head(piece, size)) != 0 ||
-            (size == 0 && piece.len > 0)) {
+        struct tt_str chunk = next_chunk(link, frame);
+        size_t available = STREAM_QUEUE_SIZE - tt_tls_stream_queued(link->stream);
+        size_t size = tt_size_min(chunk.len, available);
+        if (tt_tls_stream_write(link->stream, tt_str_head(chunk, size)) != 0 ||
+            (size == 0 && chunk.len > 0)) {
             return; /* full or closing: `writable` or `closed` will follow */
         }
         link->offset += size;
-        if (size < piece.len) {
+        if (size < chunk.len) {
             continue;
         }
         link->offset = 0;
@@ -116,7 +116,7 @@ static void pump(struct link *link)
     }
 }
 
-void tt_transport_link_flush(struct link *link)
+void tt_transport_link_flush(struct site_agent *link)
 {
     tt_list_remove(&link->dirty_node);
     if (link->state == LINK_READY) {
@@ -128,7 +128,7 @@ void tt_transport_link_flush(struct link *link)
 }
 
 /* Handles the end of the connection: drops the queue and schedules a redial. */
-static void link_down(struct link *link)
+static void link_down(struct site_agent *link)
 {
     struct tt_transport *transport = transport_of(link);
     bool was_ready = link->state == LINK_READY;
@@ -136,9 +136,9 @@ static void link_down(struct link *link)
     tt_list_remove(&link->dirty_node);
     tt_frame_reader_fini(&link->reader);
     if (was_ready && link->channel == TT_TRANSPORT_FAST) {
-        tt_transport_tell_reach(transport, link->peer->id, TT_TRANSPORT_LOST);
+        tt_transport_report_reach(transport, link->peer->id, TT_TRANSPORT_LOST);
     }
-    if (link->state == LINK_GONE) {
+    if (link->state == LINK_CLOSED) {
         return;
     }
     link->state = LINK_BACKOFF;
@@ -154,7 +154,7 @@ static void link_down(struct link *link)
         (uint32_t)tt_u64_min((uint64_t)link->backoff_ms * 2, transport->config.backoff_ms_max);
 }
 
-void tt_transport_link_cut(struct link *link)
+void tt_transport_link_reset(struct site_agent *link)
 {
     struct tt_tls_stream *stream = link->stream;
     if (stream != NULL) {
@@ -166,7 +166,7 @@ void tt_transport_link_cut(struct link *link)
 
 static void on_backoff(struct tt_timer *timer)
 {
-    struct link *link = TT_CONTAINER_OF(timer, struct link, backoff);
+    struct site_agent *link = TT_CONTAINER_OF(timer, struct site_agent, backoff);
     TT_ASSERT(link->state == LINK_BACKOFF && link->stream == NULL);
     if (link->channel == TT_TRANSPORT_FAST) {
         link_dial(link);
@@ -175,7 +175,7 @@ static void on_backoff(struct tt_timer *timer)
     }
 }
 
-void tt_transport_link_dial_now(struct link *link)
+void tt_transport_link_dial_now(struct site_agent *link)
 {
     if (link->state == LINK_BACKOFF) {
         link->backoff_ms = transport_of(link)->config.backoff_ms_min;
@@ -185,7 +185,7 @@ void tt_transport_link_dial_now(struct link *link)
 
 static void on_opened(void *ctx, struct tt_tls_stream *stream)
 {
-    struct link *link = ctx;
+    struct site_agent *link = ctx;
     if (link->stream != stream) {
         return; /* already reset */
     }
@@ -193,14 +193,14 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
     if (!tt_str_eq_c(tt_tls_stream_alpn(stream), TT_TRANSPORT_ALPN)) {
         TT_LOG(TT_LOG_WARN, "transport", "peer uses another protocol",
                TT_F_C("name", link->peer->name));
-        tt_transport_link_cut(link);
+        tt_transport_link_reset(link);
         return;
     }
     struct tt_hello hello = {.from = transport->config.self_id,
                              .to = link->peer->id,
                              .from_incarnation = transport->config.incarnation,
                              .to_incarnation =
-                                 tt_peer_book_known(transport->config.book, link->peer->id),
+                                 tt_peer_directory_get(transport->config.peer_directory, link->peer->id),
                              .channel = (uint8_t)link->channel};
     memcpy(hello.cluster_id, transport->cluster_id, sizeof hello.cluster_id);
     _Static_assert(sizeof hello.address == sizeof transport->address, "copied whole");
@@ -219,7 +219,7 @@ static void on_opened(void *ctx, struct tt_tls_stream *stream)
 
 /* Reports whether `frame` is a removal notice. The core decides whether to trust it; a spare has no
  * log, so its notice is ignored. */
-static bool is_removal(const struct link *link, const struct tt_frame *frame)
+static bool is_removal(const struct site_agent *link, const struct tt_frame *frame)
 {
     return frame->type == TT_FRAME_REMOVED && frame->payload->size == TT_FRAME_REMOVED_SIZE &&
            link->state == LINK_DIALING;
@@ -229,7 +229,7 @@ static bool is_removal(const struct link *link, const struct tt_frame *frame)
  * removed. */
 static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes)
 {
-    struct link *link = ctx;
+    struct site_agent *link = ctx;
     struct tt_frame frame = {0};
     struct tt_err err;
     if (link->stream != stream) {
@@ -244,19 +244,19 @@ static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes
                  bytes.len == 0 && link->state == LINK_DIALING;
     bool removed = r == 1 && is_removal(link, &frame);
     if (removed && link->peer->role != TT_ROLE_SPARE) {
-        tt_transport_tell_removed(transport_of(link), link->peer->id,
+        tt_transport_report_removed(transport_of(link), link->peer->id,
                                   tt_le64_get(frame.payload->ptr));
     }
     tt_bytes_unref(frame.payload);
     if (removed) {
-        tt_transport_link_cut(link);
+        tt_transport_link_reset(link);
         return;
     }
     if (!valid) {
         transport_of(link)->stats.invalid_count++;
         TT_LOG(TT_LOG_WARN, "transport", "invalid response from a peer",
                TT_F_C("name", link->peer->name));
-        tt_transport_link_cut(link);
+        tt_transport_link_reset(link);
         return;
     }
     link->state = LINK_READY;
@@ -264,19 +264,19 @@ static void on_data(void *ctx, struct tt_tls_stream *stream, struct tt_str bytes
     transport_of(link)->stats.connect_count++;
     mark_dirty(link);
     if (link->channel == TT_TRANSPORT_FAST) {
-        tt_transport_tell_reach(transport_of(link), link->peer->id, TT_TRANSPORT_CONNECTED);
+        tt_transport_report_reach(transport_of(link), link->peer->id, TT_TRANSPORT_CONNECTED);
     }
 }
 
 static void on_writable(void *ctx, struct tt_tls_stream *stream)
 {
-    struct link *link = ctx;
+    struct site_agent *link = ctx;
     if (link->stream == stream) {
         mark_dirty(link);
     }
 }
 
-static void log_failure(const struct link *link, const struct tt_err *err)
+static void log_failure(const struct site_agent *link, const struct tt_err *err)
 {
     if (err != NULL) {
         TT_LOG(TT_LOG_DEBUG, "transport", "connection to a peer failed",
@@ -286,26 +286,26 @@ static void log_failure(const struct link *link, const struct tt_err *err)
 
 static void on_closed(void *ctx, struct tt_tls_stream *stream, const struct tt_err *err)
 {
-    struct link *link = ctx;
+    struct site_agent *link = ctx;
     if (link->stream == stream) {
         link->stream = NULL;
         log_failure(link, err);
         if (link->channel == TT_TRANSPORT_FAST && tt_tls_stream_refused(stream)) {
-            tt_transport_tell_reach(transport_of(link), link->peer->id, TT_TRANSPORT_ABSENT);
+            tt_transport_report_reach(transport_of(link), link->peer->id, TT_TRANSPORT_ABSENT);
         }
         link_down(link);
     }
     peer_release(link->peer);
 }
 
-static void link_dial(struct link *link)
+static void link_dial(struct site_agent *link)
 {
     struct peer *peer = link->peer;
     struct tt_transport *transport = peer->transport;
     char expected[sizeof((struct tt_peer_identity *)NULL)->uri];
     struct tt_err err;
     tt_err_init(&err);
-    TT_ASSERT(link->stream == NULL && link->state != LINK_GONE);
+    TT_ASSERT(link->stream == NULL && link->state != LINK_CLOSED);
     tt_frame_reader_init(&link->reader, TT_FRAME_REMOVED_SIZE); /* the larger of the two responses */
     struct tt_tls_stream_config config = {
         .loop = transport->loop,
@@ -333,7 +333,7 @@ static void link_dial(struct link *link)
     peer->pending++;
 }
 
-void tt_transport_link_enqueue(struct link *link, struct out_frame *frame)
+void tt_transport_link_enqueue(struct site_agent *link, struct out_frame *frame)
 {
     struct tt_transport *transport = transport_of(link);
     if (link->state == LINK_IDLE) {
@@ -351,7 +351,7 @@ void tt_transport_link_enqueue(struct link *link, struct out_frame *frame)
         transport->stats.overflow_count++;
         transport->stats.dropped_count++;
         tt_transport_frame_free(frame);
-        tt_transport_link_cut(link);
+        tt_transport_link_reset(link);
         return;
     }
     tt_list_push_back(&link->queue, &frame->node);
@@ -383,7 +383,7 @@ void tt_transport_peer_add(struct tt_transport *transport, const struct tt_membe
     tt_list_push_back(&transport->peers, &peer->node);
     transport->pending++;
     for (unsigned i = 0; i < CHANNEL_COUNT; i++) {
-        struct link *link = &peer->links[i];
+        struct site_agent *link = &peer->links[i];
         link->peer = peer;
         link->channel = (enum tt_transport_channel)i;
         peer->intakes[i].serial = ++transport->intake_serial;
@@ -398,7 +398,7 @@ void tt_transport_peer_add(struct tt_transport *transport, const struct tt_membe
 
 static void on_backoff_closed(struct tt_timer *timer)
 {
-    peer_release(TT_CONTAINER_OF(timer, struct link, backoff)->peer);
+    peer_release(TT_CONTAINER_OF(timer, struct site_agent, backoff)->peer);
 }
 
 void tt_transport_peer_remove(struct peer *peer)
@@ -407,14 +407,14 @@ void tt_transport_peer_remove(struct peer *peer)
     peer->removed = true;
     tt_list_remove(&peer->node);
     for (unsigned i = 0; i < CHANNEL_COUNT; i++) {
-        struct link *link = &peer->links[i];
+        struct site_agent *link = &peer->links[i];
         bool was_ready = link->state == LINK_READY;
         struct tt_tls_stream *stream = link->stream;
-        link->state = LINK_GONE;
+        link->state = LINK_CLOSED;
         link->stream = NULL;
         link_down(link);
         if (was_ready && i == TT_TRANSPORT_FAST) {
-            tt_transport_tell_reach(peer->transport, peer->id, TT_TRANSPORT_LOST);
+            tt_transport_report_reach(peer->transport, peer->id, TT_TRANSPORT_LOST);
         }
         if (stream != NULL) {
             tt_tls_stream_abort(stream);

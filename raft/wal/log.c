@@ -123,10 +123,10 @@ static int stage_record(struct tt_wal *wal, const struct log_record *record, con
     if (at + need > wal->stage_size_max) {
         return TT_FAIL(err, TT_ETOOLARGE, "the batch is full");
     }
-    const char *why =
-        log_model_apply(&wal->model, record, bytes, LOG_PLACE_STAGED | stage_address(wal, at));
-    if (why) {
-        return TT_FAIL(err, TT_EBADREQUEST, "%s", why);
+    const char *reason =
+        log_model_apply(&wal->model, record, bytes, LOG_LOCATION_STAGED | stage_address(wal, at));
+    if (reason) {
+        return TT_FAIL(err, TT_EBADREQUEST, "%s", reason);
     }
     if (wal->stage_size == 0) {
         static const uint8_t header[LOG_BATCH_HEADER];
@@ -260,7 +260,7 @@ int log_roll(struct tt_wal *wal, struct tt_err *err)
 {
     uint64_t number = wal->segment + 1;
     if (wal->prepared < number) {
-        TT_ASSERT(!wal->prepare_out);
+        TT_ASSERT(!wal->prepare_pending);
         const struct tt_wal_prepare job = {
             .disk = wal->disk, .dir = wal->dir, .number = number, .size = log_segment_size(wal)};
         int r = tt_wal_prepare_run(&job, err);
@@ -290,14 +290,14 @@ static bool batch_fits(const struct tt_wal *wal)
 }
 
 /* Assigns final addresses to the staged entries, which are a suffix of the locations. */
-static void settle_places(struct tt_wal *wal, uint64_t start)
+static void resolve_locations(struct tt_wal *wal, uint64_t start)
 {
     for (uint64_t index = wal->model.state.last_index; index > 0; index--) {
-        struct log_place *place = log_model_place(&wal->model, index);
-        if (!place || !(place->position & LOG_PLACE_STAGED)) {
+        struct log_location *location = log_model_locate(&wal->model, index);
+        if (!location || !(location->position & LOG_LOCATION_STAGED)) {
             break;
         }
-        place->position = start * LOG_SECTOR + (place->position & ~LOG_PLACE_STAGED);
+        location->position = start * LOG_SECTOR + (location->position & ~LOG_LOCATION_STAGED);
     }
 }
 
@@ -324,7 +324,7 @@ int tt_wal_write(struct tt_wal *wal, struct tt_err *err)
     if (r != 0) {
         return r;
     }
-    settle_places(wal, start);
+    resolve_locations(wal, start);
     if (wal->stage_has_snapshot) {
         wal->model.state.snapshot_position = wal->position;
     }
@@ -339,12 +339,12 @@ int tt_wal_write(struct tt_wal *wal, struct tt_err *err)
  * nothing is staged, because the locations may otherwise be ahead of the disk. */
 static uint64_t needed_segment(const struct tt_wal *wal)
 {
-    const struct log_place *place = log_model_place(&wal->model, wal->model.state.first_index);
-    if (!place) {
+    const struct log_location *location = log_model_locate(&wal->model, wal->model.state.first_index);
+    if (!location) {
         return wal->segment;
     }
-    TT_ASSERT(!(place->position & LOG_PLACE_STAGED));
-    return place->position / LOG_SECTOR / wal->sectors_per_segment;
+    TT_ASSERT(!(location->position & LOG_LOCATION_STAGED));
+    return location->position / LOG_SECTOR / wal->sectors_per_segment;
 }
 
 void log_synced(struct tt_wal *wal)
@@ -460,11 +460,11 @@ int tt_wal_stop(struct tt_wal *wal, struct tt_err *err)
 
 bool tt_wal_prepare_want(struct tt_wal *wal, struct tt_wal_prepare *ret_job)
 {
-    if (wal->dead || wal->prepare_out || wal->segment == 0 ||
+    if (wal->dead || wal->prepare_pending || wal->segment == 0 ||
         wal->prepared >= wal->segment + LOG_SEGMENTS_AHEAD) {
         return false;
     }
-    wal->prepare_out = true;
+    wal->prepare_pending = true;
     *ret_job = (struct tt_wal_prepare){.disk = wal->disk,
                                        .dir = tt_xstrdup(wal->dir),
                                        .number = wal->prepared + 1,
@@ -474,24 +474,24 @@ bool tt_wal_prepare_want(struct tt_wal *wal, struct tt_wal_prepare *ret_job)
 
 bool tt_wal_prepare_needed(const struct tt_wal *wal)
 {
-    return wal->prepare_out && wal->prepared == wal->segment && wal->stage_size > 0 &&
+    return wal->prepare_pending && wal->prepared == wal->segment && wal->stage_size > 0 &&
            !batch_fits(wal);
 }
 
 unsigned tt_wal_prepare_share(const struct tt_wal *wal)
 {
-    enum { LEAST = 1, ALL = 100 };
+    enum { SHARE_MIN = 1, SHARE_MAX = 100 };
     const uint64_t size = wal->sectors_per_segment;
     uint64_t used = wal->position - wal->segment * size;
-    uint64_t calm = wal->prepared > wal->segment ? size / 2 : size / 4;
-    uint64_t late = used > calm ? tt_u64_min(4 * (used - calm), size) : 0;
-    return LEAST + (unsigned)(late * (ALL - LEAST) / size);
+    uint64_t ramp_start = wal->prepared > wal->segment ? size / 2 : size / 4;
+    uint64_t late = used > ramp_start ? tt_u64_min(4 * (used - ramp_start), size) : 0;
+    return SHARE_MIN + (unsigned)(late * (SHARE_MAX - SHARE_MIN) / size);
 }
 
 void tt_wal_prepare_done(struct tt_wal *wal, struct tt_wal_prepare *job, int result)
 {
-    TT_ASSERT(wal->prepare_out && job->number == wal->prepared + 1);
-    wal->prepare_out = false;
+    TT_ASSERT(wal->prepare_pending && job->number == wal->prepared + 1);
+    wal->prepare_pending = false;
     if (result == 0) {
         wal->prepared = job->number;
     }
@@ -500,7 +500,7 @@ void tt_wal_prepare_done(struct tt_wal *wal, struct tt_wal_prepare *job, int res
 }
 
 /* Writes and drains one chunk of zeros, to keep the disk's queue short for the log's own writes. */
-static int fill_piece(struct tt_disk_file *file, const uint8_t *zeros, uint64_t at, uint64_t size,
+static int fill_chunk(struct tt_disk_file *file, const uint8_t *zeros, uint64_t at, uint64_t size,
                       struct tt_err *err)
 {
     int r = tt_disk_write(file, at, zeros, size, err);
@@ -508,31 +508,31 @@ static int fill_piece(struct tt_disk_file *file, const uint8_t *zeros, uint64_t 
 }
 
 /* Paces by elapsed time instead of CPU time, because the disk is the contended resource. */
-static int fill_piece_paced(struct tt_pace *pace, struct tt_disk_file *file, const uint8_t *zeros,
+static int fill_chunk_paced(struct tt_pace *pace, struct tt_disk_file *file, const uint8_t *zeros,
                             uint64_t at, uint64_t size, struct tt_err *err)
 {
     uint64_t begin = tt_clock_ns(tt_clock_real());
-    int r = fill_piece(file, zeros, at, size, err);
-    bool going = r == 0 && tt_pace_rest(pace, tt_clock_ns(tt_clock_real()) - begin);
-    (void)going; /* if cancelled, the rest is written without pauses */
+    int r = fill_chunk(file, zeros, at, size, err);
+    bool is_running = r == 0 && tt_pace_sleep(pace, tt_clock_ns(tt_clock_real()) - begin);
+    (void)is_running; /* if cancelled, the rest is written without pauses */
     return r;
 }
 
 static int fill_all(const struct tt_wal_prepare *job, struct tt_disk_file *file, struct tt_err *err)
 {
-    const size_t piece = (size_t)tt_u64_min(256 << 10, job->size);
+    const size_t chunk_size = (size_t)tt_u64_min(256 << 10, job->size);
     /* A read-only anonymous mapping is backed by the kernel's single zero page. */
-    void *zeros = mmap(NULL, piece, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    void *zeros = mmap(NULL, chunk_size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (zeros == MAP_FAILED) {
-        return TT_FAIL_ERRNO(err, errno, "map %zu bytes of zeros", piece);
+        return TT_FAIL_ERRNO(err, errno, "map %zu bytes of zeros", chunk_size);
     }
     int r = 0;
-    for (uint64_t at = 0; r == 0 && at < job->size; at += piece) {
-        uint64_t size = tt_u64_min(piece, job->size - at);
-        r = job->pace ? fill_piece_paced(job->pace, file, zeros, at, size, err)
-                      : fill_piece(file, zeros, at, size, err);
+    for (uint64_t at = 0; r == 0 && at < job->size; at += chunk_size) {
+        uint64_t size = tt_u64_min(chunk_size, job->size - at);
+        r = job->pace ? fill_chunk_paced(job->pace, file, zeros, at, size, err)
+                      : fill_chunk(file, zeros, at, size, err);
     }
-    (void)munmap(zeros, piece); /* fails only for an invalid range */
+    (void)munmap(zeros, chunk_size); /* fails only for an invalid range */
     return r;
 }
 
@@ -585,12 +585,12 @@ uint64_t tt_wal_last_index(const struct tt_wal *wal)
 bool tt_wal_entry_info(const struct tt_wal *wal, uint64_t index, uint64_t *ret_term,
                        uint8_t *ret_type)
 {
-    const struct log_place *place = log_model_place(&wal->model, index);
-    if (!place) {
+    const struct log_location *location = log_model_locate(&wal->model, index);
+    if (!location) {
         return false;
     }
-    *ret_term = place->term;
-    *ret_type = place->type;
+    *ret_term = location->term;
+    *ret_type = location->type;
     return true;
 }
 

@@ -10,14 +10,14 @@
 enum {
     CACHE_ENTRY_COST = 64,
     CACHE_CAPACITY_MIN = 64,
-    CACHE_SETTLED_MAX = 16 << 10, /* bytes; limit while the oldest entry is fully replicated */
+    CACHE_REPLICATED_MAX = 16 << 10, /* bytes; limit while the oldest entry is fully replicated */
 };
 
 struct tt_wal_cache {
     uint64_t size_max;         /* bytes */
     uint64_t size;             /* bytes of payloads and per-entry costs */
     uint64_t pinned;           /* entries above this index are not evicted */
-    uint64_t settled;          /* all members have the entries up to this index */
+    uint64_t replicated;          /* all members have the entries up to this index */
     struct tt_wal_entry *ring; /* capacity is a power of two */
     size_t capacity;           /* entries */
     uint64_t first;            /* index of the oldest; ring slot = index & (capacity - 1) */
@@ -66,8 +66,8 @@ void tt_wal_cache_free(struct tt_wal_cache *cache)
 static void evict(struct tt_wal_cache *cache)
 {
     while (cache->count > 1 && cache->first <= cache->pinned &&
-           cache->size > (cache->first <= cache->settled
-                              ? tt_u64_min(CACHE_SETTLED_MAX, cache->size_max)
+           cache->size > (cache->first <= cache->replicated
+                              ? tt_u64_min(CACHE_REPLICATED_MAX, cache->size_max)
                               : cache->size_max)) {
         drop(cache, cache->first);
         cache->first++;
@@ -124,9 +124,9 @@ void tt_wal_cache_pin(struct tt_wal_cache *cache, uint64_t index)
     evict(cache);
 }
 
-void tt_wal_cache_settle(struct tt_wal_cache *cache, uint64_t index)
+void tt_wal_cache_set_replicated(struct tt_wal_cache *cache, uint64_t index)
 {
-    cache->settled = index;
+    cache->replicated = index;
     evict(cache);
 }
 

@@ -23,7 +23,7 @@ void tt_wal_cache_truncate(struct tt_wal_cache *cache, uint64_t from_index);
  * yet. */
 void tt_wal_cache_pin(struct tt_wal_cache *cache, uint64_t index);
 /* Records that all members have the entries up to `index`, so that they can be evicted early. */
-void tt_wal_cache_settle(struct tt_wal_cache *cache, uint64_t index);
+void tt_wal_cache_set_replicated(struct tt_wal_cache *cache, uint64_t index);
 void tt_wal_cache_reset(struct tt_wal_cache *cache);
 /* Returns the entry at `index`, or NULL if it is not cached. The entry is borrowed until the cache
  * is next modified. */

@@ -7,81 +7,81 @@
 
 #include "base/intmath.h"
 
-enum { LOG_PLACES_MIN = 256 };
+enum { LOG_LOCATIONS_MIN = 256 };
 
 void log_model_fini(struct log_model *model)
 {
-    tt_free(model->places);
+    tt_free(model->locations);
     memset(model, 0, sizeof *model);
 }
 
-static void places_reset(struct log_model *model, uint64_t first)
+static void locations_reset(struct log_model *model, uint64_t first)
 {
     model->head = 0;
     model->count = 0;
-    model->places_first = first;
+    model->locations_first = first;
 }
 
 void log_model_begin(struct log_model *model, const struct log_state *base)
 {
     model->state = *base;
-    places_reset(model, base->last_index + 1);
+    locations_reset(model, base->last_index + 1);
 }
 
-static void places_push(struct log_model *model, const struct log_place *place)
+static void locations_push(struct log_model *model, const struct log_location *location)
 {
     if (model->head + model->count == model->capacity) {
         if (model->head > model->capacity / 2) {
-            TT_ASSERT(model->places != NULL);
-            memmove(model->places, model->places + model->head, model->count * sizeof *place);
+            TT_ASSERT(model->locations != NULL);
+            memmove(model->locations, model->locations + model->head, model->count * sizeof *location);
             model->head = 0;
         } else {
             size_t bytes = 0;
-            size_t capacity = tt_size_max(LOG_PLACES_MIN, model->capacity * 2);
-            TT_ASSERT(tt_size_mul(capacity, sizeof *place, &bytes));
-            model->places = tt_xrealloc(model->places, bytes);
+            size_t capacity = tt_size_max(LOG_LOCATIONS_MIN, model->capacity * 2);
+            TT_ASSERT(tt_size_mul(capacity, sizeof *location, &bytes));
+            model->locations = tt_xrealloc(model->locations, bytes);
             model->capacity = capacity;
         }
     }
-    TT_ASSERT(model->places != NULL && model->head + model->count < model->capacity);
-    model->places[model->head + model->count++] = *place;
+    TT_ASSERT(model->locations != NULL && model->head + model->count < model->capacity);
+    model->locations[model->head + model->count++] = *location;
 }
 
-static void places_truncate(struct log_model *model, uint64_t from)
+static void locations_truncate(struct log_model *model, uint64_t from)
 {
-    if (from <= model->places_first) {
-        places_reset(model, from);
-    } else if (from - model->places_first < model->count) {
-        model->count = (size_t)(from - model->places_first);
+    if (from <= model->locations_first) {
+        locations_reset(model, from);
+    } else if (from - model->locations_first < model->count) {
+        model->count = (size_t)(from - model->locations_first);
     }
 }
 
-static void places_trim(struct log_model *model, uint64_t first)
+static void locations_trim(struct log_model *model, uint64_t first)
 {
-    if (first <= model->places_first) {
+    if (first <= model->locations_first) {
         return;
     }
-    uint64_t drop = first - model->places_first;
+    uint64_t drop = first - model->locations_first;
     if (drop >= model->count) {
-        places_reset(model, first);
+        locations_reset(model, first);
         return;
     }
     model->head += (size_t)drop;
     model->count -= (size_t)drop;
-    model->places_first = first;
+    model->locations_first = first;
 }
 
-struct log_place *log_model_place(const struct log_model *model, uint64_t index)
+struct log_location *log_model_locate(const struct log_model *model, uint64_t index)
 {
-    if (index < model->places_first || index - model->places_first >= model->count) {
+    if (index < model->locations_first || index - model->locations_first >= model->count) {
         return NULL;
     }
-    return &model->places[model->head + (size_t)(index - model->places_first)];
+    return &model->locations[model->head + (size_t)(index - model->locations_first)];
 }
 
 bool log_model_complete(const struct log_model *model)
 {
-    return model->places_first <= model->state.first_index;
+    return model->locations_first <= model->state.first_index;
 }
 
 static const char *apply_entry(struct log_model *model, const struct log_record *record,
@@ -90,13 +90,13 @@ static const char *apply_entry(struct log_model *model, const struct log_record 
     if (record->a != model->state.last_index + 1) {
         return "an entry does not follow the previous one";
     }
-    const struct log_place *last = log_model_place(model, model->state.last_index);
+    const struct log_location *last = log_model_locate(model, model->state.last_index);
     if (record->b == 0 || (last && record->b < last->term)) {
         return "an entry's term is below the previous entry's";
     }
-    struct log_place place = {
+    struct log_location location = {
         .position = address, .term = record->b, .size = record->size, .type = record->type};
-    places_push(model, &place);
+    locations_push(model, &location);
     model->state.last_index = record->a;
     return NULL;
 }
@@ -118,7 +118,7 @@ static const char *apply_truncate(struct log_model *model, const struct log_reco
         record->a <= state->snapshot.index) {
         return "a truncation is outside the retained entries";
     }
-    places_truncate(model, record->a);
+    locations_truncate(model, record->a);
     state->last_index = record->a - 1;
     return NULL;
 }
@@ -145,10 +145,10 @@ static const char *apply_snapshot(struct log_model *model, const struct log_reco
     if (install) {
         state->last_index = record->a;
         state->first_index = record->a + 1;
-        places_reset(model, record->a + 1);
+        locations_reset(model, record->a + 1);
     } else {
         state->first_index = tt_u64_max(state->first_index, keep_from);
-        places_trim(model, state->first_index);
+        locations_trim(model, state->first_index);
     }
     return NULL;
 }

@@ -11,21 +11,21 @@
 #include "raft/wal/log_format.h"
 
 /* The location and metadata of one retained entry. */
-struct log_place {
+struct log_location {
     uint64_t position; /* virtual byte address of its record; with LOG_LOCATION_STAGED, the offset in the staged batch */
     uint64_t term;
     uint32_t size;     /* payload size */
     uint8_t type;      /* enum raft_entry_type */
 };
-#define LOG_PLACE_STAGED (UINT64_C(1) << 63)
+#define LOG_LOCATION_STAGED (UINT64_C(1) << 63)
 
 struct log_model {
     struct log_state state;   /* after the newest record */
-    struct log_place *places; /* not a ring, because trims are rare and large */
+    struct log_location *locations; /* not a ring, because trims are rare and large */
     size_t head;              /* offset of the first retained location */
     size_t count;             /* retained locations */
     size_t capacity;          /* allocated locations */
-    uint64_t places_first;    /* entry index of the first retained (or next) location */
+    uint64_t locations_first;    /* entry index of the first retained (or next) location */
 };
 
 void log_model_fini(struct log_model *model);
@@ -37,7 +37,7 @@ const char *log_model_apply(struct log_model *model, const struct log_record *re
                             const uint8_t *bytes, uint64_t address);
 /* Returns the location of entry `index`, borrowed until the next apply, or NULL if the entry is not
  * retained. */
-struct log_place *log_model_place(const struct log_model *model, uint64_t index);
+struct log_location *log_model_locate(const struct log_model *model, uint64_t index);
 /* Reports whether every entry from state.first_index onwards has a location. */
 bool log_model_complete(const struct log_model *model);
 

@@ -6,7 +6,7 @@
 #include "raft/wal/log_queue.h"
 
 /* Records the result. Returns false if the batch is full and the request must be staged again. */
-static bool settled(struct tt_wal_req *req, int r)
+static bool set_result(struct tt_wal_req *req, int r)
 {
     if (r == TT_ETOOLARGE) {
         return false;
@@ -21,18 +21,18 @@ static bool stage_append(struct tt_wal *wal, struct tt_wal_req *req)
     if (req->truncate_from != 0 && !req->truncated) {
         r = tt_wal_stage_truncate(wal, req->truncate_from, req->err);
         if (r != 0) {
-            return settled(req, r);
+            return set_result(req, r);
         }
         req->truncated = true;
     }
     while (req->progress < req->count) {
         r = tt_wal_stage_entry(wal, &req->entries[req->progress], req->err);
         if (r != 0) {
-            return settled(req, r);
+            return set_result(req, r);
         }
         req->progress++;
     }
-    return settled(req, TT_OK);
+    return set_result(req, TT_OK);
 }
 
 bool tt_wal_req_stage(struct tt_wal *wal, struct tt_wal_req *req)
@@ -58,7 +58,7 @@ bool tt_wal_req_stage(struct tt_wal *wal, struct tt_wal_req *req)
         TT_ASSERT(!"not a request to stage");
         break;
     }
-    return settled(req, r);
+    return set_result(req, r);
 }
 
 void tt_wal_req_read(struct tt_wal *wal, struct tt_wal_req *req)

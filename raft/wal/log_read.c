@@ -32,14 +32,14 @@ int tt_wal_plan(struct tt_wal *wal, uint64_t first_index, uint64_t size_max,
     size_t count = 0;
     uint64_t size = 0;
     while (count < TT_WAL_READ_COUNT_MAX) {
-        const struct log_place *place = log_model_place(&wal->model, first_index + count);
-        if (!place || (place->position & LOG_PLACE_STAGED) ||
-            place->position / LOG_SECTOR >= wal->synced.end ||
-            (count > 0 && size + place->size > size_max)) {
+        const struct log_location *location = log_model_locate(&wal->model, first_index + count);
+        if (!location || (location->position & LOG_LOCATION_STAGED) ||
+            location->position / LOG_SECTOR >= wal->synced.end ||
+            (count > 0 && size + location->size > size_max)) {
             break;
         }
-        ret_plan->position[count++] = place->position;
-        size += place->size;
+        ret_plan->position[count++] = location->position;
+        size += location->size;
     }
     if (count == 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "entry %" PRIu64 " is not in the log", first_index);

@@ -136,7 +136,7 @@ struct recovery {
     struct tt_err *err;                 /* the caller's; may be NULL */
 };
 
-static int refuse(struct recovery *rec, uint64_t segment, uint64_t offset, const char *reason)
+static int fail_corrupt(struct recovery *rec, uint64_t segment, uint64_t offset, const char *reason)
 {
     rec->ret->verdict = TT_WAL_CORRUPT;
     (void)snprintf(rec->ret->reason, sizeof rec->ret->reason, "%s", reason); /* truncation is acceptable */
@@ -152,9 +152,9 @@ static int load_mark(struct recovery *rec)
     struct tt_buf buf;
     int r = tt_disk_load(rec->config->disk, path, LOG_WATERMARK_SIZE, &buf, rec->err);
     if (r == TT_ENOTFOUND) {
-        r = refuse(rec, 0, 0, "the watermark file is missing");
+        r = fail_corrupt(rec, 0, 0, "the watermark file is missing");
     } else if (r == TT_ETOOLARGE || (r == 0 && buf.len != LOG_WATERMARK_SIZE)) {
-        r = refuse(rec, 0, 0, "the watermark file has the wrong size");
+        r = fail_corrupt(rec, 0, 0, "the watermark file has the wrong size");
     }
     struct log_watermark a;
     struct log_watermark b;
@@ -162,7 +162,7 @@ static int load_mark(struct recovery *rec)
         const uint8_t *bytes = (const uint8_t *)buf.ptr;
         if (!log_watermark_decode(bytes, &a) || (a.generation & 1) != 0 ||
             !log_watermark_decode(bytes + LOG_WATERMARK_STRIDE, &b) || (b.generation & 1) != 1) {
-            r = refuse(rec, 0, 0, "a watermark is corrupt");
+            r = fail_corrupt(rec, 0, 0, "a watermark is corrupt");
         } else {
             rec->mark = a.generation > b.generation ? a : b;
         }
@@ -175,26 +175,26 @@ static int check_listing(struct recovery *rec)
 {
     struct listing *listing = &rec->listing;
     if (listing->too_many) {
-        return refuse(rec, 0, 0, "the directory contains too many files");
+        return fail_corrupt(rec, 0, 0, "the directory contains too many files");
     }
     if (listing->count > 0) {
         qsort(listing->numbers, listing->count, sizeof *listing->numbers, compare_u64);
     }
     uint64_t expected = rec->mark.first_segment;
     if (expected == 0 || expected > UINT32_MAX) {
-        return refuse(rec, 0, 0, "the watermark is out of range");
+        return fail_corrupt(rec, 0, 0, "the watermark is out of range");
     }
     for (size_t i = 0; i < listing->count; i++) {
         if (listing->numbers[i] < rec->mark.first_segment) {
             continue;
         }
         if (listing->numbers[i] != expected) {
-            return refuse(rec, expected, 0, "a segment is missing");
+            return fail_corrupt(rec, expected, 0, "a segment is missing");
         }
         expected++;
     }
     if (expected == rec->mark.first_segment) {
-        return refuse(rec, expected, 0, "a segment is missing");
+        return fail_corrupt(rec, expected, 0, "a segment is missing");
     }
     rec->last = expected - 1;
     return TT_OK;
@@ -206,7 +206,7 @@ static int scan_chunk(struct recovery *rec, uint64_t number, uint64_t offset, co
     uint64_t base = number * rec->scan.sectors_per_segment + offset / LOG_SECTOR;
     for (size_t i = 0; i < size / LOG_SECTOR; i++) {
         if (!log_scan_feed(&rec->scan, base + i, chunk + i * LOG_SECTOR)) {
-            return refuse(rec, rec->scan.reason_at / rec->scan.sectors_per_segment,
+            return fail_corrupt(rec, rec->scan.reason_at / rec->scan.sectors_per_segment,
                           rec->scan.reason_at % rec->scan.sectors_per_segment * LOG_SECTOR,
                           rec->scan.reason);
         }
@@ -225,14 +225,14 @@ static int scan_segment(struct recovery *rec, uint64_t number, uint8_t *chunk)
     uint64_t size = 0;
     r = tt_disk_size(file, &size, rec->err);
     if (r == 0 && size != rec->mark.segment_size) {
-        r = refuse(rec, number, size, "a segment has the wrong size");
+        r = fail_corrupt(rec, number, size, "a segment has the wrong size");
     }
     for (uint64_t at = 0; r == 0 && at < size; at += RECOVER_CHUNK) {
         size_t want = (size_t)tt_u64_min(RECOVER_CHUNK, size - at);
         size_t got = 0;
         r = tt_disk_read(file, at, chunk, want, &got, rec->err);
         if (r == 0 && got != want) {
-            r = refuse(rec, number, at + got, "a segment is truncated");
+            r = fail_corrupt(rec, number, at + got, "a segment is truncated");
         }
         if (r == 0) {
             r = scan_chunk(rec, number, at, chunk, got);
@@ -252,7 +252,7 @@ static int scan_all(struct recovery *rec)
     }
     if (r == 0 && !log_scan_finish(&rec->scan)) {
         uint64_t per = rec->scan.sectors_per_segment;
-        r = refuse(rec, rec->scan.reason_at / per, rec->scan.reason_at % per * LOG_SECTOR,
+        r = fail_corrupt(rec, rec->scan.reason_at / per, rec->scan.reason_at % per * LOG_SECTOR,
                    rec->scan.reason);
     }
     return r;
@@ -280,7 +280,7 @@ static void report(struct recovery *rec)
 
 /* Makes the recovered state durable, because it may have been read from the page cache only, and
  * removes leftovers. */
-static int settle(struct recovery *rec, struct tt_wal *wal)
+static int make_durable(struct recovery *rec, struct tt_wal *wal)
 {
     int r = TT_OK;
     if (rec->scan.torn) {
@@ -327,7 +327,7 @@ static int build(struct recovery *rec, struct tt_wal **ret_wal)
         r = tt_disk_open(wal->disk, path, TT_DISK_WRITE, &wal->mark_file, rec->err);
     }
     if (r == 0) {
-        r = settle(rec, wal);
+        r = make_durable(rec, wal);
     }
     if (r == 0) {
         *ret_wal = TT_TAKE(wal);

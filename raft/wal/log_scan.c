@@ -93,9 +93,9 @@ static bool accept_records(struct log_scan *scan, uint64_t start, size_t size, u
                 return false;
             }
         } else {
-            const char *why = log_model_apply(&scan->model, &record, bytes, address_of(start, at));
-            if (why) {
-                return corrupt(scan, start, why);
+            const char *reason = log_model_apply(&scan->model, &record, bytes, address_of(start, at));
+            if (reason) {
+                return corrupt(scan, start, reason);
             }
         }
         snapshot = snapshot || record.kind == LOG_KIND_SNAPSHOT;
@@ -115,8 +115,8 @@ static bool accept_batch(struct log_scan *scan, uint64_t start)
     uint64_t chain = tt_le64_get(scan->payload);
     uint32_t size = tt_le32_get(scan->payload + 8);
     uint32_t count = tt_le32_get(scan->payload + 12);
-    size_t room = (size_t)scan->count * LOG_PAYLOAD;
-    if (size < LOG_BATCH_HEADER || size > room || count == 0) {
+    size_t capacity = (size_t)scan->count * LOG_PAYLOAD;
+    if (size < LOG_BATCH_HEADER || size > capacity || count == 0) {
         return corrupt(scan, start, "a batch header is malformed");
     }
     if (scan->segment != 0 && chain != scan->chain) {
@@ -198,14 +198,14 @@ static bool continues(const struct log_scan *scan, uint64_t position,
 static bool feed_valid(struct log_scan *scan, uint64_t position, const uint8_t *bytes,
                        const struct log_sector *sector)
 {
-    uint64_t room = scan->sectors_per_segment - position % scan->sectors_per_segment;
+    uint64_t sectors_left = scan->sectors_per_segment - position % scan->sectors_per_segment;
     if (scan->segment == 0 && (sector->index != 0 || sector->count != 1)) {
         return corrupt(scan, position, "the oldest segment has no header");
     }
     if (scan->segment != 0 && sector->batch != scan->batch) {
         return corrupt(scan, position, "a batch is missing before this sector");
     }
-    if ((uint64_t)sector->count - sector->index > room) {
+    if ((uint64_t)sector->count - sector->index > sectors_left) {
         return corrupt(scan, position, "a batch crosses the end of its segment");
     }
     if (continues(scan, position, sector)) {

@@ -52,7 +52,7 @@ struct tt_wal_thread {
     struct tt_wal_prepare prepare_job; /* valid while prepare_pending */
     struct tt_err prepare_err;         /* details of a failed preallocation */
     int prepare_result;                /* result of the last preallocation */
-    bool prepare_out;                  /* prepare_work is in flight */
+    bool prepare_pending;                  /* prepare_work is in flight */
     struct tt_pace *prepare_pace;      /* owned; throttles preallocation */
     unsigned prepare_share;            /* percentage last set on prepare_pace */
     uint64_t prepare_after_ms;         /* earliest retry after a failure */
@@ -61,10 +61,10 @@ struct tt_wal_thread {
     struct tt_wal_removal remove_job; /* valid while remove_pending */
     struct tt_err remove_err;         /* details of a failed removal */
     int remove_result;                /* result of the last removal */
-    bool remove_out;                  /* remove_work is in flight */
+    bool remove_pending;                  /* remove_work is in flight */
     uint64_t remove_after_ms;         /* earliest time of the next removal */
 
-    size_t reads_out;    /* READ requests on the pool */
+    size_t reads_pending;    /* READ requests on the pool */
     uint64_t marked_ms;  /* monotonic time of the last watermark */
     uint64_t sync_count; /* batches synced */
     uint64_t sync_ns;    /* duration of the last write and sync */
@@ -118,7 +118,7 @@ static void run_done(struct tt_msg *msg)
     req->done(req);
 }
 
-static void prepare_answer(struct tt_wal_thread *self, struct tt_wal_req *req)
+static void fill_results(struct tt_wal_thread *self, struct tt_wal_req *req)
 {
     req->bytes_since_snapshot = tt_wal_bytes_since_snapshot(self->config.log);
     req->sync_count = self->sync_count;
@@ -126,14 +126,14 @@ static void prepare_answer(struct tt_wal_thread *self, struct tt_wal_req *req)
     req->msg.run = run_done;
 }
 
-static void answer(struct tt_wal_thread *self, struct tt_wal_req *req)
+static void complete(struct tt_wal_thread *self, struct tt_wal_req *req)
 {
-    prepare_answer(self, req);
-    int r = tt_mailbox_post_answer(self->config.reply, &req->msg);
+    fill_results(self, req);
+    int r = tt_mailbox_post_response(self->config.reply, &req->msg);
     (void)r; /* closed: the core thread and its requests no longer exist */
 }
 
-static void answer_staged(struct tt_wal_thread *self)
+static void complete_staged(struct tt_wal_thread *self)
 {
     struct tt_msg *first = self->staged_first;
     if (!first) {
@@ -144,10 +144,10 @@ static void answer_staged(struct tt_wal_thread *self)
         if (self->failed != 0 && req->result == 0) {
             req->result = self->failed;
         }
-        prepare_answer(self, req);
+        fill_results(self, req);
     }
     self->staged_first = NULL;
-    int r = tt_mailbox_post_answers(self->config.reply, first, self->staged_last);
+    int r = tt_mailbox_post_responses(self->config.reply, first, self->staged_last);
     (void)r; /* closed: the core thread and its requests no longer exist */
 }
 
@@ -169,7 +169,7 @@ static void prepare_run(struct tt_work *work)
 
 static void prepare_finish(struct tt_wal_thread *self)
 {
-    self->prepare_out = false;
+    self->prepare_pending = false;
     if (self->prepare_result != 0) {
         TT_LOG(TT_LOG_WARN, "raft", "cannot preallocate a log segment",
                TT_F_ERR(&self->prepare_err));
@@ -185,10 +185,10 @@ static void prepare_done(struct tt_work *work)
 
 /* Throttles preallocation. Servers that share a disk preallocate at the same time, which delays
  * their syncs. */
-static void prepare_hold_back(struct tt_wal_thread *self)
+static void prepare_throttle(struct tt_wal_thread *self)
 {
     unsigned share = tt_wal_prepare_share(self->config.log);
-    if (self->prepare_out && share != self->prepare_share) {
+    if (self->prepare_pending && share != self->prepare_share) {
         self->prepare_share = share;
         tt_pace_set_share(self->prepare_pace, share);
     }
@@ -196,14 +196,14 @@ static void prepare_hold_back(struct tt_wal_thread *self)
 
 static void prepare_submit(struct tt_wal_thread *self)
 {
-    if (self->prepare_out || self->failed != 0 || self->ending ||
+    if (self->prepare_pending || self->failed != 0 || self->ending ||
         now_ms() < self->prepare_after_ms ||
         !tt_wal_prepare_want(self->config.log, &self->prepare_job)) {
         return;
     }
-    self->prepare_out = true;
+    self->prepare_pending = true;
     self->prepare_job.pace = self->prepare_pace;
-    prepare_hold_back(self);
+    prepare_throttle(self);
     self->prepare_work =
         (struct tt_work){.work = prepare_run, .done = prepare_done, .reply = self->inbox};
     int r = tt_pool_submit(self->config.pool, &self->prepare_work);
@@ -225,7 +225,7 @@ static void remove_run(struct tt_work *work)
 static void remove_done(struct tt_work *work)
 {
     struct tt_wal_thread *self = TT_CONTAINER_OF(work, struct tt_wal_thread, remove_work);
-    self->remove_out = false;
+    self->remove_pending = false;
     if (self->remove_result != 0 && self->failed == 0) {
         fail(self, self->remove_result, &self->remove_err);
     }
@@ -234,11 +234,11 @@ static void remove_done(struct tt_work *work)
 static void remove_submit(struct tt_wal_thread *self)
 {
     uint64_t now = tt_clock_ms(tt_clock_real());
-    if (self->remove_out || self->ending || now < self->remove_after_ms ||
+    if (self->remove_pending || self->ending || now < self->remove_after_ms ||
         !tt_wal_removal_want(self->config.log, &self->remove_job)) {
         return;
     }
-    self->remove_out = true;
+    self->remove_pending = true;
     self->remove_after_ms = now + THREAD_REMOVE_MS;
     self->remove_work =
         (struct tt_work){.work = remove_run, .done = remove_done, .reply = self->inbox};
@@ -260,8 +260,8 @@ static void read_run(struct tt_work *work)
 static void read_done(struct tt_work *work)
 {
     struct read_job *job = TT_CONTAINER_OF(work, struct read_job, work);
-    job->thread->reads_out--;
-    answer(job->thread, job->req);
+    job->thread->reads_pending--;
+    complete(job->thread, job->req);
     tt_wal_plan_fini(&job->plan);
     tt_free(job);
 }
@@ -278,14 +278,14 @@ static void read_submit(struct tt_wal_thread *self, struct tt_wal_req *req)
         job->work = (struct tt_work){.work = read_run, .done = read_done, .reply = self->inbox};
         int r = tt_pool_submit(self->config.pool, &job->work);
         if (r == 0) {
-            self->reads_out++; /* the pool now owns the request */
+            self->reads_pending++; /* the pool now owns the request */
             return;
         }
         req->result = r;
         tt_wal_plan_fini(&job->plan);
     }
     tt_free(job);
-    answer(self, req);
+    complete(self, req);
 }
 
 /* ---- the turn ---- */
@@ -304,8 +304,8 @@ static void wait_wake(struct tt_wal_thread *self, uint64_t timeout_ms)
 static void wait_prepared(struct tt_wal_thread *self)
 {
     while (tt_wal_prepare_needed(self->config.log)) {
-        prepare_hold_back(self);
-        TT_ASSERT(self->prepare_out);
+        prepare_throttle(self);
+        TT_ASSERT(self->prepare_pending);
         wait_wake(self, 0);
         (void)tt_mailbox_drain(self->inbox); /* new requests are only queued in pending */
     }
@@ -314,7 +314,7 @@ static void wait_prepared(struct tt_wal_thread *self)
 static void flush(struct tt_wal_thread *self)
 {
     if (self->failed != 0) {
-        answer_staged(self);
+        complete_staged(self);
         return;
     }
     struct tt_err err;
@@ -331,7 +331,7 @@ static void flush(struct tt_wal_thread *self)
         self->sync_count++;
         self->sync_ns = tt_clock_ns(tt_clock_real()) - begin;
     }
-    answer_staged(self);
+    complete_staged(self);
 }
 
 static void mark(struct tt_wal_thread *self)
@@ -360,11 +360,11 @@ static void stop_log(struct tt_wal_thread *self, struct tt_wal_req *req)
     if (req->result != 0) {
         fail(self, req->result, &err);
     }
-    answer(self, req);
+    complete(self, req);
 }
 
 /* Stages one request, flushing whenever the batch fills up. */
-static void take(struct tt_wal_thread *self, struct tt_wal_req *req)
+static void stage_request(struct tt_wal_thread *self, struct tt_wal_req *req)
 {
     req->result = 0;
     req->progress = 0;
@@ -389,14 +389,14 @@ static void work_pending(struct tt_wal_thread *self)
             }
             if (self->failed != 0) {
                 req->result = self->failed;
-                answer(self, req);
+                complete(self, req);
             } else if (req->op == TT_WAL_OP_READ) {
                 read_submit(self, req);
             } else {
                 stop_log(self, req);
             }
         } else {
-            take(self, req);
+            stage_request(self, req);
         }
     }
     if (self->staged_first) {
@@ -411,10 +411,10 @@ static void *thread_main(void *arg)
         (void)tt_mailbox_drain(self->inbox);
         prepare_submit(self);
         work_pending(self);
-        prepare_hold_back(self);
+        prepare_throttle(self);
         mark(self);
-        bool is_out = self->prepare_out || self->remove_out || self->reads_out > 0;
-        if (self->ending && !is_out && !self->pending_first) {
+        bool has_jobs = self->prepare_pending || self->remove_pending || self->reads_pending > 0;
+        if (self->ending && !has_jobs && !self->pending_first) {
             return NULL;
         }
         if (!self->pending_first) {
@@ -452,7 +452,7 @@ static void thread_submit(void *ctx, struct tt_wal_req *req)
     struct tt_wal_thread *self = ctx;
     req->queue = self;
     req->msg.run = run_request;
-    int r = tt_mailbox_post_answer(self->inbox, &req->msg);
+    int r = tt_mailbox_post_response(self->inbox, &req->msg);
     TT_ASSERT(r == 0); /* submitting after free has begun is a bug */
 }
 
@@ -493,7 +493,7 @@ void tt_wal_thread_free(struct tt_wal_thread *self)
     if (!self) {
         return;
     }
-    int r = tt_mailbox_post_answer(self->inbox, &self->end);
+    int r = tt_mailbox_post_response(self->inbox, &self->end);
     TT_ASSERT(r == 0);
     r = pthread_join(self->thread, NULL);
     TT_ASSERT(r == 0);

@@ -145,17 +145,17 @@ yyjson_mut_doc *pod_of_template(struct tt_pass *pass, const struct tt_view *owne
     return doc;
 }
 
-bool put_mark(yyjson_mut_doc *doc, const char *list, const char *name, struct tt_str value)
+bool put_metadata_entry(yyjson_mut_doc *doc, const char *list, const char *name, struct tt_str value)
 {
     yyjson_mut_val *metadata = yyjson_mut_obj_get(yyjson_mut_doc_get_root(doc), "metadata");
-    yyjson_mut_val *marks = yyjson_mut_obj_get(metadata, list);
-    if (marks == NULL) {
-        marks = yyjson_mut_obj(doc);
-        if (marks == NULL || !tt_json_put(doc, metadata, tt_str_c(list), marks)) {
+    yyjson_mut_val *entries = yyjson_mut_obj_get(metadata, list);
+    if (entries == NULL) {
+        entries = yyjson_mut_obj(doc);
+        if (entries == NULL || !tt_json_put(doc, metadata, tt_str_c(list), entries)) {
             return false;
         }
     }
-    return tt_json_put_str(doc, marks, tt_str_c(name), value);
+    return tt_json_put_str(doc, entries, tt_str_c(name), value);
 }
 
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
@@ -192,7 +192,7 @@ int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct t
     return r;
 }
 
-int64_t share_of(yyjson_val *value, int64_t whole, bool up, int64_t fallback)
+int64_t int_or_percent(yyjson_val *value, int64_t whole, bool up, int64_t fallback)
 {
     struct tt_str text = tt_json_str_of(value);
     int64_t number;
@@ -206,13 +206,13 @@ int64_t share_of(yyjson_val *value, int64_t whole, bool up, int64_t fallback)
     return (number * whole + (up ? 99 : 0)) / 100;
 }
 
-bool has_labels(yyjson_val *labels, yyjson_val *wanted)
+bool has_labels(yyjson_val *labels, yyjson_val *selector)
 {
     yyjson_val *key;
     yyjson_val *value;
     size_t index;
     size_t count;
-    yyjson_obj_foreach(wanted, index, count, key, value)
+    yyjson_obj_foreach(selector, index, count, key, value)
     {
         struct tt_str has =
             tt_json_str_of(yyjson_obj_getn(labels, yyjson_get_str(key), yyjson_get_len(key)));

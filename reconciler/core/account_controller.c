@@ -9,13 +9,13 @@
 #include "model/kinds/core/pod_account.h"
 #include "reconciler/core/core.h"
 
-enum { WRITES_MAX = 100, LOOK_MS = 5000 };
+enum { WRITES_MAX = 100, POLL_MS = 5000 };
 #define MARKER "kube-system"
 
 struct accounts {
     struct tt_controller base;    /* first member */
-    struct tt_cell *authority;    /* kept; holds a struct tt_ca_bundle */
-    struct tt_authority_text now; /* snapshot for the current pass */
+    struct tt_cell *ca_bundle;    /* kept; holds a struct tt_ca_bundle */
+    struct tt_ca_bundle ca; /* snapshot for the current pass */
 };
 
 static yyjson_mut_val *data_of(yyjson_mut_doc *doc, struct tt_str ca)
@@ -48,14 +48,14 @@ static int ensure_account(struct tt_pass *pass, struct tt_str ns, struct tt_err 
                   err);
 }
 
-static bool says(const struct tt_view *config, struct tt_str ca)
+static bool has_ca(const struct tt_view *config, struct tt_str ca)
 {
     yyjson_val *data = yyjson_obj_get(config->root, "data");
     return yyjson_obj_size(data) == 1 &&
            tt_str_eq(tt_json_str_of(yyjson_obj_get(data, "ca.crt")), ca);
 }
 
-static int ensure_authority(struct tt_pass *pass, struct tt_str ns, struct tt_str ca,
+static int ensure_root_ca(struct tt_pass *pass, struct tt_str ns, struct tt_str ca,
                             struct tt_err *err)
 {
     const struct tt_object_ref ref = {
@@ -73,7 +73,7 @@ static int ensure_authority(struct tt_pass *pass, struct tt_str ns, struct tt_st
                                     TT_IN(data_of(doc, ca))),
                       err);
     }
-    if (says(&view, ca) || tt_view_is_deleting(&view)) {
+    if (has_ca(&view, ca) || tt_view_is_deleting(&view)) {
         return TT_OK;
     }
     r = tt_pass_edit(pass, &view, &object, err);
@@ -94,7 +94,7 @@ static int ensure(struct accounts *self, struct tt_pass *pass, const struct tt_v
     }
     int r = ensure_account(pass, ns->ref.name, err);
     if (r == TT_OK) {
-        r = ensure_authority(pass, ns->ref.name, tt_str(self->now.text, self->now.size), err);
+        r = ensure_root_ca(pass, ns->ref.name, tt_str(self->ca.text, self->ca.size), err);
     }
     return r == TT_OK && pass->write_count > before ? tt_pass_rely(pass, ns, err) : r;
 }
@@ -122,7 +122,7 @@ static bool is_done(struct accounts *self, struct tt_pass *pass)
         .resource = TT_STR("configmaps"), .ns = TT_STR(MARKER), .name = TT_STR(TT_ROOT_CA_CONFIG)};
     struct tt_view view;
     return tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL &&
-           says(&view, tt_str(self->now.text, self->now.size));
+           has_ca(&view, tt_str(self->ca.text, self->ca.size));
 }
 
 static int reconcile_accounts(struct tt_controller *controller, struct tt_pass *pass,
@@ -132,11 +132,11 @@ static int reconcile_accounts(struct tt_controller *controller, struct tt_pass *
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = key};
     struct tt_view ns;
     int r = TT_OK;
-    tt_cell_read(self->authority, &self->now);
+    tt_cell_read(self->ca_bundle, &self->ca);
     if (tt_str_eq_c(key, MARKER)) {
         const struct tt_object_ref all = {.resource = TT_STR("namespaces")};
         struct sweep sweep = {self, pass};
-        pass->requeue_after_ms = LOOK_MS;
+        pass->requeue_after_ms = POLL_MS;
         r = is_done(self, pass) ? TT_OK : tt_pass_each(pass, &all, ensure_other, &sweep, err);
     }
     if (r == TT_OK) {
@@ -170,10 +170,10 @@ static const struct tt_controller declaration = {
     .skips_webhooks = true,
 };
 
-struct tt_controller *tt_account_controller_new(struct tt_cell *authority)
+struct tt_controller *tt_account_controller_new(struct tt_cell *ca_bundle)
 {
     struct accounts *self = TT_NEW(struct accounts);
     tt_controller_init(&self->base, &declaration);
-    self->authority = authority;
+    self->ca_bundle = ca_bundle;
     return &self->base;
 }

@@ -22,10 +22,10 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max);
 struct tt_controller *tt_event_controller_new(void);
 struct tt_controller *tt_quota_controller_new(void); /* ResourceQuota usage */
 /* The CA bundle that verifies the servers' certificates. */
-enum { TT_AUTHORITY_SIZE_MAX = 16 << 10 }; /* bytes: about ten certificates */
-struct tt_authority_text {
+enum { TT_CA_BUNDLE_SIZE_MAX = 16 << 10 }; /* bytes: about ten certificates */
+struct tt_ca_bundle {
     size_t size;                      /* of `text`; 0: unknown */
-    char text[TT_AUTHORITY_SIZE_MAX]; /* concatenated PEM certificates */
+    char text[TT_CA_BUNDLE_SIZE_MAX]; /* concatenated PEM certificates */
 };
 /* Creates the controller of each namespace's default objects. Keeps ca_bundle, a cell of struct
  * tt_ca_bundle that other threads may write. */

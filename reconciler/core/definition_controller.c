@@ -13,7 +13,7 @@
 
 enum { DELETE_MAX = 100, REQUEUE_AFTER_MS = 1000 };
 
-struct definition_plan {
+struct definition_pass {
     struct tt_pass *pass;      /* borrowed */
     struct tt_view definition;
     size_t left;               /* objects that still exist */
@@ -21,37 +21,37 @@ struct definition_plan {
 
 static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct definition_plan *plan = ctx;
-    plan->left++;
-    if (plan->pass->write_count >= DELETE_MAX) {
+    struct definition_pass *rec = ctx;
+    rec->left++;
+    if (rec->pass->write_count >= DELETE_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more objects will be deleted in the next pass");
     }
-    return tt_pass_delete(plan->pass, view, -1, err);
+    return tt_pass_delete(rec->pass, view, -1, err);
 }
 
-static int plan_deletion(struct definition_plan *plan, struct tt_err *err)
+static int reconcile_deletion(struct definition_pass *rec, struct tt_err *err)
 {
-    const struct tt_object_ref objects = {.group = tt_view_str(&plan->definition, "spec.group"),
+    const struct tt_object_ref objects = {.group = tt_view_str(&rec->definition, "spec.group"),
                                           .resource =
-                                              tt_view_str(&plan->definition, "spec.names.plural")};
+                                              tt_view_str(&rec->definition, "spec.names.plural")};
     struct tt_object object;
-    int r = tt_pass_each(plan->pass, &objects, delete_one, plan, err);
-    if (r != TT_OK || plan->left > 0) {
-        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for their finalizers */
+    int r = tt_pass_each(rec->pass, &objects, delete_one, rec, err);
+    if (r != TT_OK || rec->left > 0) {
+        rec->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for their finalizers */
         return r;
     }
-    if (!tt_view_has_finalizer(&plan->definition, TT_DEFINITION_FINALIZER)) {
+    if (!tt_view_has_finalizer(&rec->definition, TT_DEFINITION_FINALIZER)) {
         return TT_OK; /* only other finalizers remain */
     }
-    r = tt_pass_edit(plan->pass, &plan->definition, &object, err);
+    r = tt_pass_edit(rec->pass, &rec->definition, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    return tt_pass_remove_finalizer(plan->pass, &plan->definition, &object, TT_DEFINITION_FINALIZER,
+    return tt_pass_remove_finalizer(rec->pass, &rec->definition, &object, TT_DEFINITION_FINALIZER,
                                     err);
 }
 
-static bool put_conditions(struct definition_plan *plan, struct tt_object *object,
+static bool put_conditions(struct definition_pass *rec, struct tt_object *object,
                            const char *problem)
 {
     bool ok = problem[0] == '\0';
@@ -66,8 +66,8 @@ static bool put_conditions(struct definition_plan *plan, struct tt_object *objec
                                              .message =
                                                  ok ? TT_STR("the initial names have been accepted")
                                                     : TT_STR("the resource is not served")};
-    return tt_object_set_condition(object, &accepted, plan->pass->now_ms, false) &&
-           tt_object_set_condition(object, &established, plan->pass->now_ms, false);
+    return tt_object_set_condition(object, &accepted, rec->pass->now_ms, false) &&
+           tt_object_set_condition(object, &established, rec->pass->now_ms, false);
 }
 
 /* Adds the current storage version to status.storedVersions. */
@@ -97,33 +97,33 @@ static bool put_stored_version(struct tt_object *object)
     return true;
 }
 
-static int plan_status(struct definition_plan *plan, struct tt_err *err)
+static int reconcile_status(struct definition_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
     const char *problem = "";
-    if (!tt_kinds_defined(plan->pass->kinds, plan->definition.ref.name, &problem)) {
+    if (!tt_kinds_defined(rec->pass->kinds, rec->definition.ref.name, &problem)) {
         return TT_FAIL(err, TT_EBUSY, "the registry has not loaded the definition yet");
     }
-    int r = tt_pass_edit(plan->pass, &plan->definition, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->definition, &object, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_mut_val *names = tt_json_copy(object.doc, tt_json_mut_get(object.root, "spec.names"));
-    bool ok = put_conditions(plan, &object, problem) && put_stored_version(&object);
+    bool ok = put_conditions(rec, &object, problem) && put_stored_version(&object);
     if (ok && problem[0] == '\0') {
         ok = tt_json_set(object.doc, object.root, "status.acceptedNames", names);
     }
-    return ok ? tt_pass_update_status(plan->pass, &plan->definition, &object, err)
+    return ok ? tt_pass_update_status(rec->pass, &rec->definition, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
 }
 
 static int reconcile_definition(struct tt_controller *self, struct tt_pass *pass,
                                 const struct tt_view *view, struct tt_err *err)
 {
-    struct definition_plan plan = {.pass = pass, .definition = *view};
+    struct definition_pass rec = {.pass = pass, .definition = *view};
     (void)self; /* the controller has no state */
-    return tt_view_is_deleting(&plan.definition) ? plan_deletion(&plan, err)
-                                                 : plan_status(&plan, err);
+    return tt_view_is_deleting(&rec.definition) ? reconcile_deletion(&rec, err)
+                                                 : reconcile_status(&rec, err);
 }
 
 static const struct tt_controller declaration = {

@@ -30,10 +30,10 @@ struct gc_controller {
     size_t owners_max;         /* limit of `owners` */
     struct tt_index *owners;   /* owned; owner uid to dependent keys */
     struct uids *uids;         /* owned; all objects */
-    struct uids *acted;        /* owned; objects that have or had effects */
+    struct uids *with_effects;        /* owned; objects that have or had effects */
 };
 
-struct gc_plan {
+struct gc_pass {
     struct gc_controller *self; /* borrowed: its indexes */
     struct tt_pass *pass;       /* borrowed */
     struct tt_view object;      /* the object of the key; root is not NULL */
@@ -46,17 +46,17 @@ struct gc_plan {
 
 /* The state of an owner, as one dependent sees it. */
 enum owner {
-    OWNER_STAYS, /* or its state is unknown */
+    OWNER_EXISTS, /* or its state is unknown */
     OWNER_WAITS, /* in foreground deletion, blocked by this dependent */
-    OWNER_GONE,
+    OWNER_DELETED,
 };
 
 /* Warns that an unresolvable reference prevents the object from being collected. */
-static void tell_unresolved(struct gc_plan *plan, const struct tt_view *dependent,
+static void report_unresolved(struct gc_pass *rec, const struct tt_view *dependent,
                             yyjson_val *reference, const struct tt_kind *kind)
 {
     bool misplaced = kind != NULL && kind->namespaced;
-    tt_pass_event(plan->pass, dependent, TT_EVENT_WARNING,
+    tt_pass_event(rec->pass, dependent, TT_EVENT_WARNING,
                   misplaced ? "OwnerRefInvalidNamespace" : "OwnerRefUnresolvable",
                   "ownerRef [%.*s/%.*s, name: %.*s, uid: %.*s] %s%.*s%s: it keeps this object from "
                   "being collected; correct or remove it",
@@ -69,16 +69,16 @@ static void tell_unresolved(struct gc_plan *plan, const struct tt_view *dependen
                   TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
 }
 
-static int judge_owner(struct gc_plan *plan, const struct tt_view *dependent, yyjson_val *reference,
+static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent, yyjson_val *reference,
                        enum owner *ret_owner, struct tt_err *err)
 {
     struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
     const struct tt_kind *kind =
-        tt_kinds_kind(plan->pass->kinds, tt_json_str_of(yyjson_obj_get(reference, "apiVersion")),
+        tt_kinds_kind(rec->pass->kinds, tt_json_str_of(yyjson_obj_get(reference, "apiVersion")),
                       tt_json_str_of(yyjson_obj_get(reference, "kind")));
-    *ret_owner = OWNER_STAYS;
+    *ret_owner = OWNER_EXISTS;
     if (kind == NULL || (kind->namespaced && dependent->ref.ns.len == 0)) {
-        tell_unresolved(plan, dependent, reference, kind);
+        report_unresolved(rec, dependent, reference, kind);
         return TT_OK;
     }
     const struct tt_object_ref ref = {.group = kind->group,
@@ -86,7 +86,7 @@ static int judge_owner(struct gc_plan *plan, const struct tt_view *dependent, yy
                                       .ns = kind->namespaced ? dependent->ref.ns : TT_STR(""),
                                       .name = tt_json_str_of(yyjson_obj_get(reference, "name"))};
     struct tt_view owner;
-    int r = tt_pass_get(plan->pass, &ref, &owner, err);
+    int r = tt_pass_get(rec->pass, &ref, &owner, err);
     if (r != TT_OK) {
         return r;
     }
@@ -95,14 +95,14 @@ static int judge_owner(struct gc_plan *plan, const struct tt_view *dependent, yy
         bool holds = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
         bool waits = holds && owner.root != NULL && tt_view_is_deleting(&owner) &&
                      tt_view_has_finalizer(&owner, TT_FINALIZER_FOREGROUND);
-        *ret_owner = waits ? OWNER_WAITS : OWNER_STAYS;
-    } else if (uids_has(plan->self->uids, uid)) {
-        tell_unresolved(plan, dependent, reference, kind);
+        *ret_owner = waits ? OWNER_WAITS : OWNER_EXISTS;
+    } else if (uids_has(rec->self->uids, uid)) {
+        report_unresolved(rec, dependent, reference, kind);
         return TT_OK;
     } else {
-        *ret_owner = OWNER_GONE;
+        *ret_owner = OWNER_DELETED;
     }
-    return tt_pass_rely(plan->pass, &owner, err);
+    return tt_pass_rely(rec->pass, &owner, err);
 }
 
 /* Removes the owner references with these uids. */
@@ -135,7 +135,7 @@ static int drop_references(struct tt_pass *pass, const struct tt_view *dependent
 
 /* Deletes a dependent that has no remaining owner. Otherwise removes its references to deleted and
  * waiting owners. */
-static int settle_dependent(struct gc_plan *plan, const struct tt_view *dependent,
+static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *dependent,
                             struct tt_err *err)
 {
     struct tt_str left[REFERENCES_MAX]; /* uids of deleted or waiting owners */
@@ -151,101 +151,101 @@ static int settle_dependent(struct gc_plan *plan, const struct tt_view *dependen
                        reference)
     {
         enum owner owner;
-        int r = judge_owner(plan, dependent, reference, &owner, err);
+        int r = classify_owner(rec, dependent, reference, &owner, err);
         if (r != TT_OK) {
             return r;
         }
-        held += owner == OWNER_STAYS ? 1 : 0;
-        if (owner != OWNER_STAYS && left_count < REFERENCES_MAX) {
+        held += owner == OWNER_EXISTS ? 1 : 0;
+        if (owner != OWNER_EXISTS && left_count < REFERENCES_MAX) {
             left[left_count++] = tt_json_str_of(yyjson_obj_get(reference, "uid"));
         }
     }
     if (left_count == 0) {
         return TT_OK;
     }
-    return held > 0 ? drop_references(plan->pass, dependent, left, left_count, err)
-                    : tt_pass_delete(plan->pass, dependent, -1, err);
+    return held > 0 ? drop_references(rec->pass, dependent, left, left_count, err)
+                    : tt_pass_delete(rec->pass, dependent, -1, err);
 }
 
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
 static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt_err *err)
 {
-    struct gc_plan *plan = ctx;
+    struct gc_pass *rec = ctx;
     size_t i;
     size_t count;
     yyjson_val *reference;
     yyjson_arr_foreach(tt_json_get(dependent->root, "metadata.ownerReferences"), i, count,
                        reference)
     {
-        if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(reference, "uid")), plan->uid)) {
+        if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(reference, "uid")), rec->uid)) {
             continue;
         }
         bool blocks = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
-        plan->left += plan->orphan || blocks ? 1 : 0;
-        if (plan->pass->write_count >= WRITES_MAX) {
+        rec->left += rec->orphan || blocks ? 1 : 0;
+        if (rec->pass->write_count >= WRITES_MAX) {
             return TT_OK;
         }
-        if (plan->orphan) {
-            return drop_references(plan->pass, dependent, &plan->uid, 1, err);
+        if (rec->orphan) {
+            return drop_references(rec->pass, dependent, &rec->uid, 1, err);
         }
-        return blocks ? settle_dependent(plan, dependent, err) : TT_OK;
+        return blocks ? reconcile_dependent(rec, dependent, err) : TT_OK;
     }
     return TT_OK;
 }
 
 static void visit_key(void *ctx, struct tt_str key)
 {
-    struct gc_plan *plan = ctx;
-    const struct tt_item *item = tt_version_get(plan->pass->version, key);
+    struct gc_pass *rec = ctx;
+    const struct tt_item *item = tt_version_get(rec->pass->version, key);
     struct tt_view dependent;
-    if (plan->result != TT_OK || item == NULL) {
+    if (rec->result != TT_OK || item == NULL) {
         return;
     }
-    plan->result = tt_pass_peek(plan->pass, item, &dependent, plan->err);
-    if (plan->result == TT_OK) {
-        plan->result = visit_dependent(plan, &dependent, plan->err);
+    rec->result = tt_pass_peek(rec->pass, item, &dependent, rec->err);
+    if (rec->result == TT_OK) {
+        rec->result = visit_dependent(rec, &dependent, rec->err);
     }
 }
 
 /* Visits the dependents of rec->object, using the index or, if that is incomplete, a full scan. */
-static int visit_dependents(struct gc_plan *plan, struct tt_err *err)
+static int visit_dependents(struct gc_pass *rec, struct tt_err *err)
 {
-    if (tt_index_is_whole(plan->self->owners)) {
-        plan->err = err;
-        tt_index_each(plan->self->owners, plan->uid, visit_key, plan);
-        return plan->result;
+    if (tt_index_is_complete(rec->self->owners)) {
+        rec->err = err;
+        tt_index_each(rec->self->owners, rec->uid, visit_key, rec);
+        return rec->result;
     }
     int r = TT_OK;
-    size_t count = tt_kinds_count(plan->pass->kinds);
+    size_t count = tt_kinds_count(rec->pass->kinds);
     for (size_t i = 0; r == TT_OK && i < count; i++) {
-        const struct tt_kind *kind = tt_kinds_at(plan->pass->kinds, i);
+        const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, i);
         if (kind->is_other_version) {
             continue;
         }
         const struct tt_object_ref prefix = {.group = kind->group, .resource = kind->plural};
         const struct tt_pass_search search = {
-            .prefix = &prefix, .needle = plan->uid, .each = visit_dependent, .ctx = plan};
-        r = tt_pass_search(plan->pass, &search, err);
+            .prefix = &prefix, .needle = rec->uid, .each = visit_dependent, .ctx = rec};
+        r = tt_pass_search(rec->pass, &search, err);
     }
     return r;
 }
 
-static int plan_owner(struct gc_plan *plan, const char *finalizer, struct tt_err *err)
+static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt_err *err)
 {
-    plan->orphan = strcmp(finalizer, TT_FINALIZER_ORPHAN) == 0;
-    plan->uid = tt_view_uid(&plan->object);
-    int r = visit_dependents(plan, err);
+    rec->orphan = strcmp(finalizer, TT_FINALIZER_ORPHAN) == 0;
+    rec->uid = tt_view_uid(&rec->object);
+    int r = visit_dependents(rec, err);
     if (r != TT_OK) {
         return r;
     }
-    if (plan->left > 0) {
-        plan->pass->requeue_after_ms =
+    if (rec->left > 0) {
+        rec->pass->requeue_after_ms =
             REQUEUE_AFTER_MS; /* their deletion also arrives as changes */
         return TT_OK;
     }
     struct tt_object object;
     bool removed;
-    r = tt_pass_edit(plan->pass, &plan->object, &object, err);
+    r = tt_pass_edit(rec->pass, &rec->object, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -254,36 +254,36 @@ static int plan_owner(struct gc_plan *plan, const char *finalizer, struct tt_err
         return TT_OK;
     }
     return tt_object_deletion_complete(&object)
-               ? tt_pass_remove(plan->pass, &plan->object, err)
-               : tt_pass_replace(plan->pass, &plan->object, &object, err);
+               ? tt_pass_remove(rec->pass, &rec->object, err)
+               : tt_pass_replace(rec->pass, &rec->object, &object, err);
 }
 
 static int reconcile_gc(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                         struct tt_err *err)
 {
-    struct gc_plan plan = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
+    struct gc_pass rec = {.self = TT_CONTAINER_OF(base, struct gc_controller, base), .pass = pass};
     const struct tt_item *item = tt_version_get(pass->version, key);
     struct tt_object_ref ref;
     if (!tt_key_parse(key, &ref)) {
-        return uids_has(plan.self->uids, key) ? TT_OK : tt_effect_forget_all(pass, key, err);
+        return uids_has(rec.self->uids, key) ? TT_OK : tt_effect_remove_all(pass, key, err);
     }
     if (item == NULL) {
         return TT_OK;
     }
-    int r = tt_pass_view(pass, item, &plan.object, err);
-    if (r != TT_OK || plan.object.root == NULL) {
+    int r = tt_pass_view(pass, item, &rec.object, err);
+    if (r != TT_OK || rec.object.root == NULL) {
         return r;
     }
-    if (tt_view_is_deleting(&plan.object)) {
-        if (tt_view_has_finalizer(&plan.object, TT_FINALIZER_ORPHAN)) {
-            return plan_owner(&plan, TT_FINALIZER_ORPHAN, err);
+    if (tt_view_is_deleting(&rec.object)) {
+        if (tt_view_has_finalizer(&rec.object, TT_FINALIZER_ORPHAN)) {
+            return reconcile_owner(&rec, TT_FINALIZER_ORPHAN, err);
         }
-        if (tt_view_has_finalizer(&plan.object, TT_FINALIZER_FOREGROUND)) {
-            return plan_owner(&plan, TT_FINALIZER_FOREGROUND, err);
+        if (tt_view_has_finalizer(&rec.object, TT_FINALIZER_FOREGROUND)) {
+            return reconcile_owner(&rec, TT_FINALIZER_FOREGROUND, err);
         }
         return TT_OK;
     }
-    return settle_dependent(&plan, &plan.object, err);
+    return reconcile_dependent(&rec, &rec.object, err);
 }
 
 /* Observing: maintains the owner index and enqueues the affected objects. */
@@ -314,13 +314,13 @@ static struct tt_str uid_of(struct tt_observer *observer, const struct tt_item *
     return tt_observe_text(observer, item, TT_STR("metadata"), TT_STR("uid"));
 }
 
-static void observe_gone(struct gc_controller *self, const struct tt_item *prev,
+static void observe_deleted(struct gc_controller *self, const struct tt_item *prev,
                          struct tt_observer *observer)
 {
     struct tt_str uid = uid_of(observer, prev);
     uids_remove(self->uids, uid);
-    if (uids_has(self->acted, uid)) {
-        uids_remove(self->acted, uid);
+    if (uids_has(self->with_effects, uid)) {
+        uids_remove(self->with_effects, uid);
         tt_observe_add(observer, uid, 0);
     }
     tt_index_each(self->owners, uid, enqueue_dependent, observer);
@@ -350,10 +350,10 @@ static void observe_gc(struct tt_controller *base, const struct tt_change *chang
         uids_add(self->uids, uid_of(observer, change->item));
     }
     if (change->item == NULL) {
-        observe_gone(self, change->prev, observer);
+        observe_deleted(self, change->prev, observer);
     } else if ((has & FINALIZERS) != 0 &&
-               (tt_observe_mentions(observer, change->item, "\"" TT_FINALIZER_FOREGROUND "\"") ||
-                tt_observe_mentions(observer, change->item, "\"" TT_FINALIZER_ORPHAN "\""))) {
+               (tt_observe_contains(observer, change->item, "\"" TT_FINALIZER_FOREGROUND "\"") ||
+                tt_observe_contains(observer, change->item, "\"" TT_FINALIZER_ORPHAN "\""))) {
         tt_observe_add(observer, change->item->key, 0);
     }
 }
@@ -365,7 +365,7 @@ static void observe_effect(struct tt_controller *base, struct tt_str uid,
 {
     struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
     if (uids_has(self->uids, uid)) {
-        uids_add(self->acted, uid);
+        uids_add(self->with_effects, uid);
     } else {
         tt_observe_add(observer, uid, 0);
     }
@@ -376,10 +376,10 @@ static void reset_gc(struct tt_controller *base)
     struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
     tt_index_free(self->owners);
     uids_free(self->uids);
-    uids_free(self->acted);
+    uids_free(self->with_effects);
     self->owners = tt_index_new("owners", self->owners_max);
     self->uids = uids_new(UIDS_MAX);
-    self->acted = uids_new(UIDS_MAX);
+    self->with_effects = uids_new(UIDS_MAX);
 }
 
 static void free_gc(struct tt_controller *base)
@@ -387,7 +387,7 @@ static void free_gc(struct tt_controller *base)
     struct gc_controller *self = TT_CONTAINER_OF(base, struct gc_controller, base);
     tt_index_free(self->owners);
     uids_free(self->uids);
-    uids_free(self->acted);
+    uids_free(self->with_effects);
     tt_free(self);
 }
 

@@ -19,84 +19,84 @@ struct holder {
     struct tt_str name; /* in the pass's arena */
     size_t count;
 };
-struct namespace_plan {
+struct namespace_pass {
     struct tt_pass *pass;                  /* borrowed */
     struct tt_str name;                    /* borrowed; the namespace */
     size_t left;                           /* objects that still exist */
     struct tt_buf kinds;                   /* remaining objects per kind, as text */
-    const char *refusal;                   /* why a deletion was rejected; in the pass's arena */
+    const char *rejection;                   /* why a deletion was rejected; in the pass's arena */
     struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
     size_t holder_count;
 };
 
-static void count_finalizer(struct namespace_plan *plan, struct tt_str name)
+static void count_finalizer(struct namespace_pass *rec, struct tt_str name)
 {
-    for (size_t i = 0; i < plan->holder_count; i++) {
-        if (tt_str_eq(plan->holders[i].name, name)) {
-            plan->holders[i].count++;
+    for (size_t i = 0; i < rec->holder_count; i++) {
+        if (tt_str_eq(rec->holders[i].name, name)) {
+            rec->holders[i].count++;
             return;
         }
     }
-    char *copy = plan->holder_count < FINALIZERS_MAX
-                     ? tt_arena_strndup(plan->pass->arena, name.ptr, name.len)
+    char *copy = rec->holder_count < FINALIZERS_MAX
+                     ? tt_arena_strndup(rec->pass->arena, name.ptr, name.len)
                      : NULL;
     if (copy != NULL) {
-        plan->holders[plan->holder_count++] = (struct holder){tt_str(copy, name.len), 1};
+        rec->holders[rec->holder_count++] = (struct holder){tt_str(copy, name.len), 1};
     }
 }
 
-static int try_delete(struct namespace_plan *plan, const struct tt_view *view, struct tt_err *err)
+static int try_delete(struct namespace_pass *rec, const struct tt_view *view, struct tt_err *err)
 {
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_pass_delete(plan->pass, view, -1, &why);
+    int r = tt_pass_delete(rec->pass, view, -1, &why);
     if (r == TT_ECONFLICT) {
-        plan->refusal = tt_arena_printf(plan->pass->arena, "%s", tt_err_cause(&why));
-        return plan->refusal != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a rejected deletion: memory limit exceeded");
+        rec->rejection = tt_arena_printf(rec->pass->arena, "%s", tt_err_cause(&why));
+        return rec->rejection != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a rejected deletion: memory limit exceeded");
     }
     return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
 static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct namespace_plan *plan = ctx;
+    struct namespace_pass *rec = ctx;
     size_t index;
     size_t count;
     yyjson_val *finalizer;
-    plan->left++;
+    rec->left++;
     yyjson_arr_foreach(tt_json_get(view->root, "metadata.finalizers"), index, count, finalizer)
     {
-        count_finalizer(plan, tt_json_str_of(finalizer));
+        count_finalizer(rec, tt_json_str_of(finalizer));
     }
-    if (plan->pass->write_count >= DELETE_MAX) {
+    if (rec->pass->write_count >= DELETE_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more objects will be deleted in the next pass");
     }
-    return try_delete(plan, view, err);
+    return try_delete(rec, view, err);
 }
 
-static int empty_kind(struct namespace_plan *plan, const struct tt_kind *kind, struct tt_err *err)
+static int empty_kind(struct namespace_pass *rec, const struct tt_kind *kind, struct tt_err *err)
 {
     const struct tt_object_ref prefix = {
-        .group = kind->group, .resource = kind->plural, .ns = plan->name};
-    size_t before = plan->left;
-    int r = tt_pass_each(plan->pass, &prefix, delete_one, plan, err);
-    if (plan->left > before) {
-        tt_buf_printf(&plan->kinds, "%s%.*s.%.*s has %zu resource instances",
-                      plan->kinds.len > 0 ? ", " : "", TT_STR_ARG(kind->plural),
-                      TT_STR_ARG(kind->group), plan->left - before);
+        .group = kind->group, .resource = kind->plural, .ns = rec->name};
+    size_t before = rec->left;
+    int r = tt_pass_each(rec->pass, &prefix, delete_one, rec, err);
+    if (rec->left > before) {
+        tt_buf_printf(&rec->kinds, "%s%.*s.%.*s has %zu resource instances",
+                      rec->kinds.len > 0 ? ", " : "", TT_STR_ARG(kind->plural),
+                      TT_STR_ARG(kind->group), rec->left - before);
     }
     return r;
 }
 
-static int empty_kinds(struct namespace_plan *plan, bool are_sealed, struct tt_err *err)
+static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt_err *err)
 {
     int r = TT_OK;
-    size_t count = tt_kinds_count(plan->pass->kinds);
+    size_t count = tt_kinds_count(rec->pass->kinds);
     for (size_t i = 0; r == TT_OK && i < count; i++) {
-        const struct tt_kind *kind = tt_kinds_at(plan->pass->kinds, i);
+        const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, i);
         if (kind->namespaced && !kind->is_other_version &&
-            tt_kind_behaviour(kind)->is_sealed == are_sealed) {
-            r = empty_kind(plan, kind, err);
+            tt_kind_strategy(kind)->is_encrypted == are_encrypted) {
+            r = empty_kind(rec, kind, err);
         }
     }
     return r;
@@ -104,33 +104,33 @@ static int empty_kinds(struct namespace_plan *plan, bool are_sealed, struct tt_e
 
 /* Deletes the namespace's objects. Secrets stay while any deletion is blocked, because external
  * cleanup may need credentials. */
-static int empty(struct namespace_plan *plan, struct tt_err *err)
+static int empty(struct namespace_pass *rec, struct tt_err *err)
 {
-    int r = empty_kinds(plan, false, err);
-    bool is_held = plan->holder_count > 0 || plan->refusal != NULL;
-    return r == TT_OK && !is_held ? empty_kinds(plan, true, err) : r;
+    int r = empty_kinds(rec, false, err);
+    bool is_blocked = rec->holder_count > 0 || rec->rejection != NULL;
+    return r == TT_OK && !is_blocked ? empty_kinds(rec, true, err) : r;
 }
 
 /* Sets the conditions that list the remaining content, in Kubernetes' wording. */
-static bool put_conditions(struct namespace_plan *plan, struct tt_object *object)
+static bool put_conditions(struct namespace_pass *rec, struct tt_object *object)
 {
     TT_AUTO_BUF struct tt_buf finalizers;
     tt_buf_init(&finalizers, TEXT_SIZE_MAX);
-    for (size_t i = 0; i < plan->holder_count; i++) {
+    for (size_t i = 0; i < rec->holder_count; i++) {
         tt_buf_printf(&finalizers, "%s%.*s in %zu resource instances", i > 0 ? ", " : "",
-                      TT_STR_ARG(plan->holders[i].name), plan->holders[i].count);
+                      TT_STR_ARG(rec->holders[i].name), rec->holders[i].count);
     }
     char *remaining =
-        tt_arena_printf(plan->pass->arena, "Some resources are remaining: %.*s%s%s",
-                        TT_STR_ARG(tt_buf_view(&plan->kinds)), plan->refusal != NULL ? "; " : "",
-                        plan->refusal != NULL ? plan->refusal : "");
-    char *held = tt_arena_printf(plan->pass->arena,
+        tt_arena_printf(rec->pass->arena, "Some resources are remaining: %.*s%s%s",
+                        TT_STR_ARG(tt_buf_view(&rec->kinds)), rec->rejection != NULL ? "; " : "",
+                        rec->rejection != NULL ? rec->rejection : "");
+    char *held = tt_arena_printf(rec->pass->arena,
                                  "Some content in the namespace has finalizers remaining: %.*s",
                                  TT_STR_ARG(tt_buf_view(&finalizers)));
     if (remaining == NULL || held == NULL) {
         return false;
     }
-    bool any = plan->holder_count > 0;
+    bool any = rec->holder_count > 0;
     const struct tt_condition content = {.type = "NamespaceContentRemaining",
                                          .status = "True",
                                          .reason = "SomeResourcesRemain",
@@ -140,64 +140,64 @@ static bool put_conditions(struct namespace_plan *plan, struct tt_object *object
         .status = any ? "True" : "False",
         .reason = any ? "SomeFinalizersRemain" : "ContentHasNoFinalizers",
         .message = any ? tt_str_c(held) : TT_STR("All content-preserving finalizers finished")};
-    return tt_object_set_condition(object, &content, plan->pass->now_ms, false) &&
-           tt_object_set_condition(object, &holders, plan->pass->now_ms, false);
+    return tt_object_set_condition(object, &content, rec->pass->now_ms, false) &&
+           tt_object_set_condition(object, &holders, rec->pass->now_ms, false);
 }
 
-static int tell(struct namespace_plan *plan, const struct tt_view *ns, struct tt_err *err)
+static int write_status(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, ns, &object, err);
+    int r = tt_pass_edit(rec->pass, ns, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    if (!put_conditions(plan, &object)) {
+    if (!put_conditions(rec, &object)) {
         return TT_FAIL(err, TT_ETOOLARGE, "write conditions: memory limit exceeded");
     }
-    return tt_pass_update_status(plan->pass, ns, &object, err);
+    return tt_pass_update_status(rec->pass, ns, &object, err);
 }
 
-static int finish(struct namespace_plan *plan, const struct tt_view *ns, struct tt_err *err)
+static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, ns, &object, err);
+    int r = tt_pass_edit(rec->pass, ns, &object, err);
     if (r != TT_OK) {
         return r;
     }
     (void)tt_json_remove_path(object.root, "spec.finalizers"); /* may be absent */
     if (tt_object_deletion_complete(&object)) {
-        return tt_pass_remove(plan->pass, ns, err);
+        return tt_pass_remove(rec->pass, ns, err);
     }
-    return tt_pass_replace(plan->pass, ns, &object, err);
+    return tt_pass_replace(rec->pass, ns, &object, err);
 }
 
-static int plan_deletion(struct namespace_plan *plan, const struct tt_view *ns, struct tt_err *err)
+static int reconcile_deletion(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
-    int r = empty(plan, err);
+    int r = empty(rec, err);
     if (r != TT_OK) {
         return r;
     }
-    if (plan->left > 0) {
-        plan->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for pods and finalizers */
-        return plan->pass->write_count == 0 ? tell(plan, ns, err) : TT_OK;
+    if (rec->left > 0) {
+        rec->pass->requeue_after_ms = REQUEUE_AFTER_MS; /* wait for pods and finalizers */
+        return rec->pass->write_count == 0 ? write_status(rec, ns, err) : TT_OK;
     }
     if (tt_json_get(ns->root, "spec.finalizers") == NULL) {
         return TT_OK; /* already emptied; metadata.finalizers remain */
     }
-    return finish(plan, ns, err);
+    return finish(rec, ns, err);
 }
 
 static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass,
                                const struct tt_view *view, struct tt_err *err)
 {
-    struct namespace_plan plan = {.pass = pass, .name = view->ref.name};
+    struct namespace_pass rec = {.pass = pass, .name = view->ref.name};
     (void)self; /* the controller has no state */
     if (!tt_view_is_deleting(view)) {
         return TT_OK;
     }
-    tt_buf_init(&plan.kinds, TEXT_SIZE_MAX);
-    int r = plan_deletion(&plan, view, err);
-    tt_buf_fini(&plan.kinds);
+    tt_buf_init(&rec.kinds, TEXT_SIZE_MAX);
+    int r = reconcile_deletion(&rec, view, err);
+    tt_buf_fini(&rec.kinds);
     return r;
 }
 

@@ -8,14 +8,14 @@
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
 
-enum { GATHER_MS = 100, SOON_MS = 10000, NOW_AND_THEN_MS = 300000 };
+enum { BATCH_DELAY_MS = 100, RECHECK_MS = 10000, RESYNC_MS = 300000 };
 
 /* The usage of one resource name in spec.hard. */
 struct sum {
     struct tt_str name;        /* borrowed from the quota */
     struct tt_quantity amount; /* running total */
 };
-struct quota_plan {
+struct quota_pass {
     struct tt_pass *pass;   /* borrowed */
     struct tt_view quota;
     struct sum *sums;       /* in the arena */
@@ -25,76 +25,76 @@ struct quota_plan {
 
 static int add_object(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct quota_plan *plan = ctx;
+    struct quota_pass *rec = ctx;
     const struct tt_quota_object object = {
-        .group = TT_STR(""), .resource = plan->resource, .root = view->root};
+        .group = TT_STR(""), .resource = rec->resource, .root = view->root};
     struct tt_object_ref kind;
     (void)err; /* cannot fail */
-    if (!tt_quota_covers(plan->quota.root, &object)) {
+    if (!tt_quota_matches(rec->quota.root, &object)) {
         return TT_OK;
     }
-    for (size_t i = 0; i < plan->sum_count; i++) {
+    for (size_t i = 0; i < rec->sum_count; i++) {
         struct tt_quantity amount;
-        if (!tt_quota_counts(plan->sums[i].name, &kind)) {
-            tt_quota_amount(plan->sums[i].name, &object, &amount);
-            tt_quota_add(&plan->sums[i].amount, &amount);
+        if (!tt_quota_is_count(rec->sums[i].name, &kind)) {
+            tt_quota_amount(rec->sums[i].name, &object, &amount);
+            tt_quota_add(&rec->sums[i].amount, &amount);
         }
     }
     return TT_OK;
 }
 
 /* Computes an object-count quota from the keys alone. Does nothing for other resource names. */
-static int count_objects(const struct quota_plan *plan, struct sum *sum, struct tt_err *err)
+static int count_objects(const struct quota_pass *rec, struct sum *sum, struct tt_err *err)
 {
     struct tt_object_ref kind;
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
-    if (!tt_quota_counts(sum->name, &kind)) {
+    if (!tt_quota_is_count(sum->name, &kind)) {
         return TT_OK;
     }
-    kind.ns = plan->quota.ref.ns;
+    kind.ns = rec->quota.ref.ns;
     tt_buf_init(&from, 2 * TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&to, 2 * TT_OBJECT_KEY_SIZE_MAX);
     int r = tt_key_list_prefix(&from, &kind, err);
     if (r == TT_OK) {
         tt_key_prefix_end(tt_buf_view(&from), &to);
-        sum->amount.nano = (tt_i128)tt_version_count_range(plan->pass->version, tt_buf_view(&from),
+        sum->amount.nano = (tt_i128)tt_version_count_range(rec->pass->version, tt_buf_view(&from),
                                                            tt_buf_view(&to)) *
                            TT_QUANTITY_ONE;
     }
     return r;
 }
 
-static int sum_up(struct quota_plan *plan, struct tt_err *err)
+static int compute_usage(struct quota_pass *rec, struct tt_err *err)
 {
-    yyjson_val *hard = tt_json_get(plan->quota.root, "spec.hard");
+    yyjson_val *hard = tt_json_get(rec->quota.root, "spec.hard");
     yyjson_val *key;
     yyjson_val *value;
     size_t i, n;
     int r = TT_OK;
-    plan->sums =
-        tt_arena_alloc(plan->pass->arena, (yyjson_obj_size(hard) + 1) * sizeof *plan->sums);
-    if (plan->sums == NULL) {
+    rec->sums =
+        tt_arena_alloc(rec->pass->arena, (yyjson_obj_size(hard) + 1) * sizeof *rec->sums);
+    if (rec->sums == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "sum quota usage: memory limit exceeded");
     }
     yyjson_obj_foreach(hard, i, n, key, value)
     {
-        struct sum *sum = &plan->sums[plan->sum_count++];
+        struct sum *sum = &rec->sums[rec->sum_count++];
         *sum = (struct sum){.name = tt_json_str_of(key)};
-        r = r == TT_OK ? count_objects(plan, sum, err) : r;
+        r = r == TT_OK ? count_objects(rec, sum, err) : r;
     }
-    for (i = 0; r == TT_OK && tt_quota_weighed(i) != NULL; i++) {
-        plan->resource = tt_str_c(tt_quota_weighed(i));
-        const struct tt_object_ref all = {.resource = plan->resource, .ns = plan->quota.ref.ns};
-        r = tt_pass_each(plan->pass, &all, add_object, plan, err);
+    for (i = 0; r == TT_OK && tt_quota_metered_resource(i) != NULL; i++) {
+        rec->resource = tt_str_c(tt_quota_metered_resource(i));
+        const struct tt_object_ref all = {.resource = rec->resource, .ns = rec->quota.ref.ns};
+        r = tt_pass_each(rec->pass, &all, add_object, rec, err);
     }
     return r;
 }
 
-static int write_sums(struct quota_plan *plan, struct tt_err *err)
+static int write_usage(struct quota_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->quota, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->quota, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -103,34 +103,34 @@ static int write_sums(struct quota_plan *plan, struct tt_err *err)
     yyjson_mut_val *copy =
         hard != NULL ? tt_json_copy(object.doc, hard) : yyjson_mut_obj(object.doc);
     bool ok = used != NULL && copy != NULL;
-    for (size_t i = 0; ok && i < plan->sum_count; i++) {
+    for (size_t i = 0; ok && i < rec->sum_count; i++) {
         char text[TT_QUANTITY_TEXT_SIZE];
-        size_t size = tt_quantity_format(&plan->sums[i].amount, text);
-        ok = tt_json_put_str(object.doc, used, plan->sums[i].name, tt_str(text, size));
+        size_t size = tt_quantity_format(&rec->sums[i].amount, text);
+        ok = tt_json_put_str(object.doc, used, rec->sums[i].name, tt_str(text, size));
     }
     if (!ok || !tt_json_set(object.doc, object.root, "status.hard", copy) ||
         !tt_json_set(object.doc, object.root, "status.used", used)) {
         return TT_FAIL(err, TT_ETOOLARGE, "write quota status: memory limit exceeded");
     }
-    return tt_pass_update_status(plan->pass, &plan->quota, &object, err);
+    return tt_pass_update_status(rec->pass, &rec->quota, &object, err);
 }
 
 static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
                            const struct tt_view *view, struct tt_err *err)
 {
-    struct quota_plan plan = {.pass = pass, .quota = *view};
+    struct quota_pass rec = {.pass = pass, .quota = *view};
     (void)self; /* the controller has no state */
-    int r = sum_up(&plan, err);
+    int r = compute_usage(&rec, err);
     if (r == TT_OK) {
-        r = write_sums(&plan, err);
+        r = write_usage(&rec, err);
     }
-    pass->requeue_after_ms = pass->write_count > 0 ? SOON_MS : NOW_AND_THEN_MS;
+    pass->requeue_after_ms = pass->write_count > 0 ? RECHECK_MS : RESYNC_MS;
     return r;
 }
 
 /* Reports whether a change may release quota: any deletion, a pod that has terminated, or an update
  * of a Service. */
-static bool gives_back(const struct tt_change *change, const struct tt_object_ref *ref,
+static bool releases_quota(const struct tt_change *change, const struct tt_object_ref *ref,
                        struct tt_observer *observer)
 {
     if (change->item == NULL) {
@@ -153,8 +153,8 @@ static const struct tt_controller declaration = {
     .resource = {.plural = "resourcequotas", .predicate = tt_predicate_generation_changed},
     .watches = {{.plural = TT_ANY_RESOURCE,
                  .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
-                 .delay_ms = GATHER_MS,
-                 .predicate = gives_back}},
+                 .delay_ms = BATCH_DELAY_MS,
+                 .predicate = releases_quota}},
     .reconcile_object = reconcile_quota,
 };
 

@@ -32,18 +32,18 @@ void uids_free(struct uids *uids)
     }
 }
 
-static uint64_t mark_of(struct tt_str uid)
+static uint64_t digest_of(struct tt_str uid)
 {
     uint64_t hash = tt_str_hash(uid);
     return hash != 0 ? hash : 1;
 }
 
 /* Returns the slot that holds `digest`, or the empty slot where it belongs. */
-static size_t find(const struct uids *uids, uint64_t mark)
+static size_t find(const struct uids *uids, uint64_t digest)
 {
     size_t mask = uids->slot_count - 1;
-    size_t i = (size_t)mark & mask;
-    while (uids->slots[i] != 0 && uids->slots[i] != mark) {
+    size_t i = (size_t)digest & mask;
+    while (uids->slots[i] != 0 && uids->slots[i] != digest) {
         i = (i + 1) & mask;
     }
     return i;
@@ -63,7 +63,7 @@ static void grow(struct uids *uids)
     tt_free(old);
 }
 
-static void doubt(struct uids *uids)
+static void set_overflow(struct uids *uids)
 {
     if (!uids->overflow) {
         uids->overflow = true;
@@ -75,33 +75,33 @@ static void doubt(struct uids *uids)
 
 void uids_add(struct uids *uids, struct tt_str uid)
 {
-    uint64_t mark = mark_of(uid);
-    if (uid.len == 0 || uids->slots[find(uids, mark)] == mark) {
+    uint64_t digest = digest_of(uid);
+    if (uid.len == 0 || uids->slots[find(uids, digest)] == digest) {
         return;
     }
     if (uids->count == uids->count_max) {
-        doubt(uids);
+        set_overflow(uids);
         return;
     }
     if (uids->count + 1 > uids->slot_count / 2) {
         grow(uids);
     }
-    uids->slots[find(uids, mark)] = mark;
+    uids->slots[find(uids, digest)] = digest;
     uids->count++;
 }
 
 void uids_remove(struct uids *uids, struct tt_str uid)
 {
-    uint64_t mark = mark_of(uid);
+    uint64_t digest = digest_of(uid);
     size_t mask = uids->slot_count - 1;
-    size_t hole = find(uids, mark);
-    if (uids->slots[hole] != mark) {
+    size_t hole = find(uids, digest);
+    if (uids->slots[hole] != digest) {
         return;
     }
     uids->count--;
     for (size_t i = (hole + 1) & mask; uids->slots[i] != 0; i = (i + 1) & mask) {
-        size_t home = (size_t)uids->slots[i] & mask;
-        if (((i - home) & mask) >= ((i - hole) & mask)) { /* its probe sequence crosses the hole */
+        size_t ideal = (size_t)uids->slots[i] & mask;
+        if (((i - ideal) & mask) >= ((i - hole) & mask)) { /* its probe sequence crosses the hole */
             uids->slots[hole] = uids->slots[i];
             hole = i;
         }
@@ -111,6 +111,6 @@ void uids_remove(struct uids *uids, struct tt_str uid)
 
 bool uids_has(const struct uids *uids, struct tt_str uid)
 {
-    uint64_t mark = mark_of(uid);
-    return uids->overflow || (uid.len > 0 && uids->slots[find(uids, mark)] == mark);
+    uint64_t digest = digest_of(uid);
+    return uids->overflow || (uid.len > 0 && uids->slots[find(uids, digest)] == digest);
 }

@@ -20,7 +20,7 @@ struct tt_effector;
 /* The server's settings and services that constructors may use. */
 struct tt_domain_env {
     struct tt_cluster *cluster;
-    struct tt_cell *ca_bundle; /* holds a struct tt_authority_text */
+    struct tt_cell *ca_bundle; /* holds a struct tt_ca_bundle */
     struct tt_cidr pod_cidr;
     const char *data_dir;
     const char *providers_dir; /* executables that objects may name; NULL: none */

@@ -16,22 +16,22 @@
 #include "model/object/renames.h"
 
 enum {
-    TURN_MS = 600000,
+    SLOT_TTL_MS = 600000,
     /* The delay before the next attempt to acquire a slot is a fraction of the age of the drift, so
      * that many waiting objects do not poll constantly. */
     WAIT_MS_MIN = 2000,
     WAIT_MS_MAX = 30000,
-    WAIT_PART = 8,
+    WAIT_DIVISOR = 8,
     VALUE_SIZE_MAX = 300,
     TEXT_SIZE_MAX = 64 << 10,
     ROW_SIZE_MAX = 64 << 10,
 };
 #define TABLE "drift"
 #define NAMES "objects"
-#define TURN  "status.repairTime"
-#define FOUND "status.drift"
-#define WISH  "status.appliedHash"
-#define SEEN  "status.appliedGeneration"
+#define REPAIR_TIME  "status.repairTime"
+#define DRIFT "status.drift"
+#define APPLIED_HASH  "status.appliedHash"
+#define APPLIED_GENERATION  "status.appliedGeneration"
 
 enum tt_drift_policy tt_drift_policy_from(struct tt_str text)
 {
@@ -45,23 +45,23 @@ enum tt_drift_policy tt_drift_policy_of(yyjson_val *root)
     return tt_drift_policy_from(tt_json_get_str(root, "spec.driftPolicy"));
 }
 
-enum tt_drift_action tt_drift_decide(const struct tt_drift_situation *is)
+enum tt_drift_action tt_drift_decide(const struct tt_drift_state *state)
 {
-    if (!is->differs) {
-        return TT_DRIFT_NOTHING;
+    if (!state->differs) {
+        return TT_DRIFT_ACTION_NONE;
     }
-    if (is->is_changed) {
-        return TT_DRIFT_APPLY;
+    if (state->is_changed) {
+        return TT_DRIFT_ACTION_APPLY;
     }
-    switch (is->policy) {
+    switch (state->policy) {
     case TT_DRIFT_REPORT:
-        return TT_DRIFT_TELL;
+        return TT_DRIFT_ACTION_REPORT;
     case TT_DRIFT_IGNORE:
-        return TT_DRIFT_LEAVE;
+        return TT_DRIFT_ACTION_IGNORE;
     case TT_DRIFT_REPAIR:
         break;
     }
-    return TT_DRIFT_MEND;
+    return TT_DRIFT_ACTION_REPAIR;
 }
 
 /* ---- desired state ---- */
@@ -100,7 +100,7 @@ static uint64_t hash_value(struct tt_pass *pass, uint64_t hash, yyjson_val *valu
     return hash;
 }
 
-struct tt_str tt_drift_wish(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with)
+struct tt_str tt_drift_desired_hash(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with)
 {
     const uint64_t begin = TT_FNV_OFFSET_BASIS;
     uint64_t hash = hash_value(pass, begin, with);
@@ -121,24 +121,24 @@ struct tt_str tt_drift_wish(struct tt_pass *pass, const struct tt_view *view, yy
 
 bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjson_val *with)
 {
-    struct tt_str wish = tt_view_str(view, WISH);
-    return wish.len > 0
-               ? tt_str_eq(wish, tt_drift_wish(pass, view, with))
-               : tt_view_i64(view, SEEN, 0) == tt_view_i64(view, "metadata.generation", -1);
+    struct tt_str applied = tt_view_str(view, APPLIED_HASH);
+    return applied.len > 0
+               ? tt_str_eq(applied, tt_drift_desired_hash(pass, view, with))
+               : tt_view_i64(view, APPLIED_GENERATION, 0) == tt_view_i64(view, "metadata.generation", -1);
 }
 
-bool tt_drift_note_applied(struct tt_pass *pass, const struct tt_view *view,
+bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,
                            struct tt_object *object, yyjson_val *with)
 {
     int64_t generation = tt_view_i64(view, "metadata.generation", 0);
-    return tt_json_set(object->doc, object->root, SEEN, yyjson_mut_sint(object->doc, generation)) &&
-           tt_json_set_str(object->doc, object->root, WISH, tt_drift_wish(pass, view, with));
+    return tt_json_set(object->doc, object->root, APPLIED_GENERATION, yyjson_mut_sint(object->doc, generation)) &&
+           tt_json_set_str(object->doc, object->root, APPLIED_HASH, tt_drift_desired_hash(pass, view, with));
 }
 
-void tt_drift_forget_applied(struct tt_object *object)
+void tt_drift_clear_applied(struct tt_object *object)
 {
-    (void)tt_json_remove_path(object->root, SEEN); /* may be absent */
-    (void)tt_json_remove_path(object->root, WISH);
+    (void)tt_json_remove_path(object->root, APPLIED_GENERATION); /* may be absent */
+    (void)tt_json_remove_path(object->root, APPLIED_HASH);
 }
 
 /* ---- reporting ---- */
@@ -156,7 +156,7 @@ struct tt_str tt_drift_text(struct tt_pass *pass, yyjson_val *value)
     return copy != NULL ? tt_str(copy, all.len) : TT_STR("");
 }
 
-bool tt_drift_add(struct tt_drift *drift, struct tt_str field, struct tt_str wanted,
+bool tt_drift_add(struct tt_drift *drift, struct tt_str field, struct tt_str desired,
                   struct tt_str found)
 {
     yyjson_mut_doc *doc = drift->doc;
@@ -168,7 +168,7 @@ bool tt_drift_add(struct tt_drift *drift, struct tt_str field, struct tt_str wan
     }
     return yyjson_mut_arr_append(
         drift->differences, TT_JSON_BUILD(doc, "{field: %, desired: %?, actual: %?}", TT_IN(field),
-                                          TT_IN(tt_utf8_head(wanted, VALUE_SIZE_MAX)),
+                                          TT_IN(tt_utf8_head(desired, VALUE_SIZE_MAX)),
                                           TT_IN(tt_utf8_head(found, VALUE_SIZE_MAX))));
 }
 
@@ -176,26 +176,26 @@ bool tt_drift_write(struct tt_pass *pass, const struct tt_view *view, struct tt_
                     const struct tt_drift *drift)
 {
     char text[TT_TIME_TEXT_SIZE];
-    struct tt_str since = tt_view_str(view, FOUND ".since");
+    struct tt_str since = tt_view_str(view, DRIFT ".since");
     if (drift->differences == NULL) {
-        (void)tt_json_remove_path(object->root, FOUND); /* may be absent */
-        (void)tt_json_remove_path(object->root, TURN);
+        (void)tt_json_remove_path(object->root, DRIFT); /* may be absent */
+        (void)tt_json_remove_path(object->root, REPAIR_TIME);
         return true;
     }
     if (since.len == 0) {
         since = tt_str(text, tt_time_format(pass->now_ms, text));
     }
-    return tt_json_set(object->doc, object->root, FOUND,
+    return tt_json_set(object->doc, object->root, DRIFT,
                        TT_JSON_BUILD(object->doc, "{since: %, differences: %}", TT_IN(since),
                                      TT_IN(drift->differences)));
 }
 
 /* ---- repair slots ---- */
 
-bool tt_drift_has_turn(const struct tt_view *view, uint64_t now_ms)
+bool tt_drift_has_slot(const struct tt_view *view, uint64_t now_ms)
 {
     uint64_t since_ms = 0;
-    return tt_time_parse(tt_view_str(view, TURN), &since_ms) && now_ms < since_ms + TURN_MS;
+    return tt_time_parse(tt_view_str(view, REPAIR_TIME), &since_ms) && now_ms < since_ms + SLOT_TTL_MS;
 }
 
 struct count {
@@ -210,7 +210,7 @@ static bool is_full(const struct count *count)
     return count->busy >= TT_DRIFT_LIMIT || count->all >= TT_DRIFT_LIMIT_ALL;
 }
 
-static int look_at(struct tt_pass *pass, struct count *count, struct tt_str key, struct tt_err *err)
+static int count_holder(struct tt_pass *pass, struct count *count, struct tt_str key, struct tt_err *err)
 {
     const struct tt_item *item = tt_version_get(pass->version, key);
     struct tt_view other;
@@ -218,7 +218,7 @@ static int look_at(struct tt_pass *pass, struct count *count, struct tt_str key,
         return TT_OK;
     }
     int r = tt_pass_peek(pass, item, &other, err);
-    if (r == TT_OK && tt_drift_has_turn(&other, pass->now_ms)) {
+    if (r == TT_OK && tt_drift_has_slot(&other, pass->now_ms)) {
         tt_json_str(&count->names, NULL, key);
         count->all++;
         count->busy += tt_str_eq(other.ref.ns, count->view->ref.ns);
@@ -226,7 +226,7 @@ static int look_at(struct tt_pass *pass, struct count *count, struct tt_str key,
     return r;
 }
 
-static int count_busy(struct tt_pass *pass, struct count *count, struct tt_err *err)
+static int count_holders(struct tt_pass *pass, struct count *count, struct tt_err *err)
 {
     const struct tt_item *row = NULL;
     yyjson_doc *doc = NULL;
@@ -241,40 +241,40 @@ static int count_busy(struct tt_pass *pass, struct count *count, struct tt_err *
         if (r != TT_OK || is_full(count)) { /* the result is already known */
             break;
         }
-        r = look_at(pass, count, tt_json_str_of(name), err);
+        r = count_holder(pass, count, tt_json_str_of(name), err);
     }
     return r;
 }
 
-static void wait_for_turn(struct tt_pass *pass, const struct tt_view *view)
+static void wait_for_slot(struct tt_pass *pass, const struct tt_view *view)
 {
     uint64_t since_ms = pass->now_ms;
-    (void)tt_time_parse(tt_view_str(view, FOUND ".since"), &since_ms); /* absent: the drift is new */
-    uint64_t part_ms = pass->now_ms > since_ms ? (pass->now_ms - since_ms) / WAIT_PART : 0;
+    (void)tt_time_parse(tt_view_str(view, DRIFT ".since"), &since_ms); /* absent: the drift is new */
+    uint64_t part_ms = pass->now_ms > since_ms ? (pass->now_ms - since_ms) / WAIT_DIVISOR : 0;
     tt_pass_requeue_after(pass, tt_u64_min(tt_u64_max(part_ms, WAIT_MS_MIN), WAIT_MS_MAX));
 }
 
-int tt_drift_take_turn(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
-                       struct tt_str what, bool *ret_may, struct tt_err *err)
+int tt_drift_acquire_slot(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                       struct tt_str what, bool *ret_acquired, struct tt_err *err)
 {
     struct count count = {.view = view};
     char text[TT_TIME_TEXT_SIZE];
     TT_AUTO_BUF struct tt_buf row = {0};
-    if (tt_drift_has_turn(view, pass->now_ms)) {
-        *ret_may = true; /* an earlier repair has not converged yet */
+    if (tt_drift_has_slot(view, pass->now_ms)) {
+        *ret_acquired = true; /* an earlier repair has not converged yet */
         return TT_OK;
     }
     tt_buf_init(&row, ROW_SIZE_MAX);
     tt_json_begin(&count.names, &row);
     tt_json_object(&count.names, NULL);
     tt_json_array(&count.names, NAMES);
-    int r = count_busy(pass, &count, err);
+    int r = count_holders(pass, &count, err);
     if (r != TT_OK) {
         return r;
     }
-    *ret_may = !is_full(&count);
-    if (!*ret_may) {
-        wait_for_turn(pass, view);
+    *ret_acquired = !is_full(&count);
+    if (!*ret_acquired) {
+        wait_for_slot(pass, view);
         return TT_OK;
     }
     tt_json_str(&count.names, NULL, view->item->key);
@@ -282,7 +282,7 @@ int tt_drift_take_turn(struct tt_pass *pass, const struct tt_view *view, struct 
     tt_json_object_end(&count.names);
     tt_pass_event(pass, view, TT_EVENT_NORMAL, "Repaired", "%.*s: repairing the drift",
                   TT_STR_ARG(what));
-    return tt_json_set_str(object->doc, object->root, TURN,
+    return tt_json_set_str(object->doc, object->root, REPAIR_TIME,
                            tt_str(text, tt_time_format(pass->now_ms, text)))
                ? tt_pass_put_row(pass, TT_STR(TABLE), tt_str_c(pass->controller), &row, err)
                : TT_FAIL(err, TT_ETOOLARGE, "set status.repairTime: memory limit exceeded");

@@ -33,21 +33,21 @@ enum {
     BACKOFF_MS_MAX = 30000,
     RESYNC_AFTER_OVERFLOW_MS = 1000,
     SCRATCH_MAX = 32 << 20, /* both sides of a change, parsed */
-    TURN_MS = 5,            /* time slice of dispatch before it yields */
+    TIME_SLICE_MS = 5,            /* time slice of dispatch before it yields */
     LIST_STEP = 256,        /* rows listed before yielding: a few milliseconds */
     KINDS_WAIT_MS = 20,     /* requeue delay while kind definitions compile */
     REVIEW_MS_MAX = 60000,  /* deadline for all webhook calls of one key */
-    ASKING_MAX = 48,        /* keys per controller waiting for webhooks */
+    WAITING_KEYS_MAX = 48,        /* keys per controller waiting for webhooks */
 };
 
 struct lane {
     struct tt_controller *controller; /* borrowed */
     struct tt_key_queue *queue;       /* owned */
-    size_t asking_count;              /* active keys that wait for webhooks */
+    size_t waiting_count;              /* active keys that wait for webhooks */
 };
 
 /* Notifies the loop of a leadership change. */
-struct lead_msg {
+struct leadership_msg {
     struct tt_msg msg;        /* runs on_leadership, which frees it */
     struct tt_engine *engine; /* borrowed */
     uint64_t term;            /* 0 = lost */
@@ -60,39 +60,39 @@ struct run {
     char *key;                 /* owned */
     size_t key_size;           /* bytes */
     uint64_t requeue_after_ms;
-    bool again;                /* the pass was full: requeue after the commit */
-    struct tt_pass *noted;     /* owned; Events to record on commit; NULL: none */
+    bool requeue;                /* the pass was full: requeue after the commit */
+    struct tt_pass *event_pass;     /* owned; Events to record on commit; NULL: none */
 };
 
 /* A key whose pass waits for webhooks. The key stays active. Its pass is then replayed with the
  * same random state, so it produces the same objects and finds their responses. */
 struct waiting {
-    struct tt_asking asking;      /* webhook requests and responses */
+    struct tt_async_review review;      /* webhook requests and responses */
     struct tt_list link;          /* in engine->waiting */
     struct tt_engine *engine;     /* borrowed */
     struct lane *lane;            /* borrowed */
     struct tt_str key;            /* borrowed from the lane's queue, where it is active */
     uint64_t term;                /* Raft term of its first pass */
-    struct tt_pass_chance chance; /* shared by all its passes */
+    struct tt_pass_replay_state replay; /* shared by all its passes */
 };
 
 struct tt_engine {
     struct tt_engine_config config;           /* immutable */
     struct tt_loop *loop;                     /* owned */
     struct lane *lanes;                       /* owned; one per controller, in the config's order */
-    size_t turn;                              /* index of the lane that runs next */
+    size_t next_lane;                              /* index of the lane that runs next */
     struct tt_recorder *recorder;             /* owned */
     struct tt_webhooks webhooks;              /* those registered in `seen` */
     struct tt_list waiting;                   /* owned list of struct waiting */
     struct tt_arena *scratch;                 /* owned, for observe */
-    struct tt_reading reading;                /* the current change, parsed in scratch */
+    struct tt_change_cache change_cache;                /* the current change, parsed in scratch */
     struct tt_timer timer;                    /* fires when the next delayed key is due */
     struct tt_store_listener store_listener;  /* called on the core thread */
     struct tt_leadership_listener leadership; /* called on the core thread */
-    bool leads;                               /* core thread only */
+    bool is_leader;                               /* core thread only */
     struct tt_poke published;                 /* fired by the store on the core thread */
-    struct tt_timer rest;                     /* runs for sync_interval_ms after a sync */
-    atomic_bool rests; /* set on the loop: the core thread need not wake it */
+    struct tt_timer sync_timer;                     /* runs for sync_interval_ms after a sync */
+    atomic_bool is_throttled; /* set on the loop: the core thread need not wake it */
     struct tt_poke more;             /* fired by dispatch when it yields with work left */
     uint64_t term;                   /* 0 = not leading */
     struct tt_history_cursor cursor; /* position in the observed history */
@@ -113,7 +113,7 @@ static uint64_t now_ms(const struct tt_engine *engine)
 
 /* Offers an open effect to the effect dispatcher, or enqueues the key that requested a finished
  * effect. */
-static void pass_on(struct tt_engine *engine, const struct tt_item *item, uint64_t now)
+static void route_effect(struct tt_engine *engine, const struct tt_item *item, uint64_t now)
 {
     struct tt_effect_row row;
     if (!tt_effect_read(engine->scratch, item, &row)) {
@@ -136,7 +136,7 @@ static void observe_row(struct tt_engine *engine, const struct tt_change *change
 {
     struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
     struct tt_str uid;
-    if (!tt_effect_about(key, &uid)) {
+    if (!tt_effect_key_uid(key, &uid)) {
         return;
     }
     for (size_t i = 0; change->item != NULL && i < engine->config.controller_count; i++) {
@@ -148,7 +148,7 @@ static void observe_row(struct tt_engine *engine, const struct tt_change *change
         }
     }
     if (engine->config.effects != NULL && change->item != NULL) {
-        pass_on(engine, change->item, now);
+        route_effect(engine, change->item, now);
     } else if (engine->config.effects != NULL) {
         tt_effects_offer(engine->config.effects, key); /* cancels it if it is running */
     }
@@ -165,7 +165,7 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
     uint64_t wall_ms = tt_clock_wall_ms(engine->config.clock);
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct tt_observer observer = {.queue = engine->lanes[i].queue,
-                                       .reading = &engine->reading,
+                                       .change_cache = &engine->change_cache,
                                        .version = engine->seen,
                                        .now_ms = now,
                                        .wall_ms = wall_ms};
@@ -174,7 +174,7 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
             engine->resync_due = true;
         }
     }
-    tt_reading_end(&engine->reading); /* wipes decrypted text now */
+    tt_change_cache_clear(&engine->change_cache); /* wipes decrypted text now */
 }
 
 static void restart_controllers(struct tt_engine *engine, uint64_t now)
@@ -271,7 +271,7 @@ static void follow(struct tt_engine *engine)
 
 static void run_free(struct run *run)
 {
-    tt_pass_free(run->noted);
+    tt_pass_free(run->event_pass);
     tt_free(run->key);
     tt_free(run);
 }
@@ -284,7 +284,7 @@ static void finish(struct tt_engine *engine, struct lane *lane, struct tt_str ke
         tt_key_queue_done(lane->queue, key, TT_KEY_RETRY, now);
         return;
     }
-    bool again = code == TT_ECONFLICT || (run != NULL && run->again);
+    bool again = code == TT_ECONFLICT || (run != NULL && run->requeue);
     if (again && !tt_key_queue_add(lane->queue, key, now)) {
         engine->resync_due = true;
     }
@@ -312,8 +312,8 @@ static void committed(struct tt_propose_op *op)
         (void)TT_FAIL(&err, code, "commit: %s", tt_err_name(code));
         log_failure(run->lane, tt_str(run->key, run->key_size), &err);
     }
-    if (code == TT_OK && run->noted != NULL) {
-        tt_recorder_take(engine->recorder, run->noted);
+    if (code == TT_OK && run->event_pass != NULL) {
+        tt_recorder_record(engine->recorder, run->event_pass);
     }
     finish(engine, run->lane, tt_str(run->key, run->key_size), run, code);
     run_free(run);
@@ -337,7 +337,7 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
     run->key = tt_str_xdup(key);
     run->key_size = key.len;
     run->requeue_after_ms = pass->requeue_after_ms;
-    run->again = again;
+    run->requeue = again;
     run->op.command = command;
     run->op.term = engine->term;
     run->op.reply = tt_loop_mailbox(engine->loop);
@@ -349,8 +349,8 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
         return TT_FAIL(err, r, "propose: %s", tt_err_name(r));
     }
     if (pass->event_count > 0) {
-        run->noted = TT_TAKE(*pass_ref); /* done runs later, on this loop */
-        tt_pass_keep_events(run->noted);
+        run->event_pass = TT_TAKE(*pass_ref); /* done runs later, on this loop */
+        tt_pass_keep_events(run->event_pass);
     }
     return TT_OK;
 }
@@ -364,20 +364,20 @@ static void waiting_free(struct waiting *waiting)
 {
     if (waiting != NULL) {
         tt_list_remove(&waiting->link);
-        tt_reviews_fini(&waiting->asking.reviews);
+        tt_reviews_fini(&waiting->review.reviews);
         tt_free(waiting);
     }
 }
 
-static void webhooks_answered(struct tt_asking *asking)
+static void on_webhooks_done(struct tt_async_review *review)
 {
-    struct waiting *waiting = TT_CONTAINER_OF(asking, struct waiting, asking);
+    struct waiting *waiting = TT_CONTAINER_OF(review, struct waiting, review);
     struct tt_engine *engine = waiting->engine;
     struct tt_str key = waiting->key;
-    bool is_deceived = engine->is_listing && tt_controller_has_cache(waiting->lane->controller);
-    TT_ASSERT(waiting->lane->asking_count > 0);
-    waiting->lane->asking_count--;
-    if (engine->term != waiting->term || is_deceived || asking->is_busy) {
+    bool is_cache_partial = engine->is_listing && tt_controller_has_cache(waiting->lane->controller);
+    TT_ASSERT(waiting->lane->waiting_count > 0);
+    waiting->lane->waiting_count--;
+    if (engine->term != waiting->term || is_cache_partial || review->is_busy) {
         finish(engine, waiting->lane, key, NULL, TT_EBUSY);
         waiting_free(waiting);
     } else {
@@ -395,14 +395,14 @@ static int waiting_get(struct tt_engine *engine, struct lane *lane, struct tt_st
     if (engine->config.webhooks == NULL || lane->controller->skips_webhooks) {
         return TT_OK;
     }
-    int r = tt_webhooks_follow(&engine->webhooks, engine->seen, err);
+    int r = tt_webhooks_refresh(&engine->webhooks, engine->seen, err);
     if (r == TT_OK && *waiting == NULL) {
         *waiting = TT_NEW(struct waiting);
-        (*waiting)->asking.caller = engine->config.webhooks;
-        (*waiting)->asking.reply = tt_loop_mailbox(engine->loop);
-        (*waiting)->asking.clock = engine->config.clock;
-        (*waiting)->asking.until_ms = now_ms(engine) + REVIEW_MS_MAX;
-        (*waiting)->asking.done = webhooks_answered;
+        (*waiting)->review.caller = engine->config.webhooks;
+        (*waiting)->review.reply = tt_loop_mailbox(engine->loop);
+        (*waiting)->review.clock = engine->config.clock;
+        (*waiting)->review.deadline_ms = now_ms(engine) + REVIEW_MS_MAX;
+        (*waiting)->review.done = on_webhooks_done;
         (*waiting)->engine = engine;
         (*waiting)->lane = lane;
         (*waiting)->key = key;
@@ -410,21 +410,21 @@ static int waiting_get(struct tt_engine *engine, struct lane *lane, struct tt_st
         tt_list_push_back(&engine->waiting, &(*waiting)->link);
     }
     if (*waiting != NULL) {
-        tt_reviews_begin(&(*waiting)->asking.reviews, &engine->webhooks);
+        tt_reviews_begin(&(*waiting)->review.reviews, &engine->webhooks);
     }
     return r;
 }
 
 /* Sends the pending webhook requests. On TT_OK, on_webhooks_done continues the key. Waiting keys do
  * not count against runs_max, so a hung webhook blocks only the keys that need it. */
-static int ask_webhooks(struct lane *lane, struct waiting *waiting, struct tt_pass *pass,
+static int call_webhooks(struct lane *lane, struct waiting *waiting, struct tt_pass *pass,
                         struct tt_err *err)
 {
     TT_ASSERT(waiting != NULL); /* a pass without it is never pending */
-    waiting->chance = pass->chance;
+    waiting->replay = pass->replay;
     pass->event_count = 0; /* this pass is discarded */
-    int r = lane->asking_count < ASKING_MAX ? tt_ask(&waiting->asking, err) : tt_ask_busy(err);
-    lane->asking_count += r == TT_OK;
+    int r = lane->waiting_count < WAITING_KEYS_MAX ? tt_async_review_start(&waiting->review, err) : tt_async_review_busy(err);
+    lane->waiting_count += r == TT_OK;
     return r;
 }
 
@@ -440,21 +440,21 @@ static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lan
     pass->key = key;
     pass->term = engine->term;
     pass->seal = engine->config.seal;
-    pass->reviews = waiting != NULL ? &waiting->asking.reviews : NULL;
-    if (waiting != NULL && waiting->chance.now_ms != 0) {
-        tt_pass_repeat(pass, &waiting->chance);
+    pass->reviews = waiting != NULL ? &waiting->review.reviews : NULL;
+    if (waiting != NULL && waiting->replay.now_ms != 0) {
+        tt_pass_replay(pass, &waiting->replay);
     }
     return pass;
 }
 
 /* Submits the writes of a pass, or finishes the key if there are none. */
-static void conclude(struct tt_engine *engine, struct lane *lane, struct tt_str key,
+static void commit_pass(struct tt_engine *engine, struct lane *lane, struct tt_str key,
                      struct tt_pass **pass, int r)
 {
     struct tt_err err;
     tt_err_init(&err);
     if ((*pass)->write_count == 0) {
-        tt_recorder_take(engine->recorder, *pass);
+        tt_recorder_record(engine->recorder, *pass);
         const struct run idle = {.requeue_after_ms = (*pass)->requeue_after_ms};
         finish(engine, lane, key, &idle, TT_OK);
         return;
@@ -475,7 +475,7 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
     tt_err_init(&err);
     tt_loop_mark(engine->loop, lane->controller->name);
     if (lane->controller->needs_all_kinds &&
-        !tt_definitions_are_known(engine->config.registry, engine->seen)) {
+        !tt_definitions_are_loaded(engine->config.registry, engine->seen)) {
         const struct run later = {.requeue_after_ms = KINDS_WAIT_MS};
         finish(engine, lane, key, &later, TT_OK);
         waiting_free(waiting);
@@ -487,29 +487,29 @@ static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str k
         r = tt_controller_reconcile(lane->controller, pass, key, &err);
     }
     if (pass->is_pending && (r == TT_OK || r == TT_EBUSY)) {
-        r = ask_webhooks(lane, waiting, pass, &err);
+        r = call_webhooks(lane, waiting, pass, &err);
         if (r == TT_OK) {
             return; /* on_webhooks_done continues */
         }
     }
-    bool is_cut_short = r == TT_EBUSY && pass->write_count > 0 && !pass->is_pending;
-    if (r == TT_EFORBIDDEN && pass->ns_is_ending) {
+    bool is_partial = r == TT_EBUSY && pass->write_count > 0 && !pass->is_pending;
+    if (r == TT_EFORBIDDEN && pass->ns_is_terminating) {
         finish(engine, lane, key, NULL, TT_OK); /* the object is deleted with its namespace */
-    } else if (r != TT_OK && !is_cut_short) {
+    } else if (r != TT_OK && !is_partial) {
         log_failure(lane, key, &err);
-        tt_recorder_take(engine->recorder, pass);
+        tt_recorder_record(engine->recorder, pass);
         finish(engine, lane, key, NULL, r);
     } else {
-        conclude(engine, lane, key, &pass, r);
+        commit_pass(engine, lane, key, &pass, r);
     }
     waiting_free(waiting);
 }
 
 /* Reports whether the lane is below its limit of runs and its controller's cache is complete. */
-static bool may_plan(const struct tt_engine *engine, const struct lane *lane)
+static bool can_run(const struct tt_engine *engine, const struct lane *lane)
 {
     uint32_t runs_max = lane->controller->runs_max;
-    size_t runs = tt_key_queue_active_count(lane->queue) - lane->asking_count;
+    size_t runs = tt_key_queue_active_count(lane->queue) - lane->waiting_count;
     return runs < (runs_max > 0 ? runs_max : RUNS_MAX) &&
            (!engine->is_listing || !tt_controller_has_cache(lane->controller));
 }
@@ -520,7 +520,7 @@ static void arm_timer(struct tt_engine *engine)
     uint64_t due = UINT64_MAX;
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct lane *lane = &engine->lanes[i];
-        if (may_plan(engine, lane)) {
+        if (can_run(engine, lane)) {
             uint64_t lane_due = tt_key_queue_next_due_ms(lane->queue, now);
             due = lane_due < due ? lane_due : due;
         }
@@ -543,7 +543,7 @@ static void arm_timer(struct tt_engine *engine)
 static bool step(struct tt_engine *engine, struct lane *lane)
 {
     struct tt_str key;
-    if (!may_plan(engine, lane) || !tt_key_queue_take(lane->queue, now_ms(engine), &key)) {
+    if (!can_run(engine, lane) || !tt_key_queue_take(lane->queue, now_ms(engine), &key)) {
         return false;
     }
     run_key(engine, lane, key, NULL);
@@ -555,11 +555,11 @@ static bool step(struct tt_engine *engine, struct lane *lane)
 static void dispatch(struct tt_engine *engine)
 {
     size_t count = engine->config.controller_count;
-    uint64_t until_ms = now_ms(engine) + TURN_MS;
+    uint64_t until_ms = now_ms(engine) + TIME_SLICE_MS;
     size_t idle = 0; /* consecutive lanes without work */
     while (engine->term != 0 && idle < count && now_ms(engine) < until_ms) {
-        idle = step(engine, &engine->lanes[engine->turn]) ? 0 : idle + 1;
-        engine->turn = (engine->turn + 1) % count;
+        idle = step(engine, &engine->lanes[engine->next_lane]) ? 0 : idle + 1;
+        engine->next_lane = (engine->next_lane + 1) % count;
     }
     arm_timer(engine);
 }
@@ -582,33 +582,33 @@ static void on_more(struct tt_poke *poke)
 
 /* Messages from the core thread. */
 
-static void look(struct tt_engine *engine)
+static void sync_store(struct tt_engine *engine)
 {
     follow(engine);
     dispatch(engine);
-    if (engine->term != 0 && engine->config.rest_ms > 0) {
-        atomic_store(&engine->rests, true);
-        tt_timer_start(&engine->rest, engine->config.rest_ms, 0);
+    if (engine->term != 0 && engine->config.sync_interval_ms > 0) {
+        atomic_store(&engine->is_throttled, true);
+        tt_timer_start(&engine->sync_timer, engine->config.sync_interval_ms, 0);
     }
 }
 
 static void on_published(struct tt_poke *poke)
 {
-    look(TT_CONTAINER_OF(poke, struct tt_engine, published));
+    sync_store(TT_CONTAINER_OF(poke, struct tt_engine, published));
 }
 
 /* Ends the sync interval. Later publications wake the loop; earlier ones show in the newest
  * version. */
-static void rest_over(struct tt_timer *timer)
+static void on_sync_timer(struct tt_timer *timer)
 {
-    struct tt_engine *engine = TT_CONTAINER_OF(timer, struct tt_engine, rest);
-    atomic_store(&engine->rests, false);
+    struct tt_engine *engine = TT_CONTAINER_OF(timer, struct tt_engine, sync_timer);
+    atomic_store(&engine->is_throttled, false);
     if (engine->term == 0) {
         return;
     }
     TT_AUTO(tt_version) newest = tt_store_version(engine->config.store);
     if (tt_version_revision(newest) != tt_version_revision(engine->seen)) {
-        look(engine);
+        sync_store(engine);
     }
 }
 
@@ -617,19 +617,19 @@ static void store_published(struct tt_store_listener *listener, uint64_t revisio
     struct tt_engine *engine = TT_CONTAINER_OF(listener, struct tt_engine, store_listener);
     (void)revision; /* the newest version is read when the poke runs */
     /* A follower can ignore publications, because a new leader lists everything first. */
-    if (engine->leads && !atomic_load(&engine->rests)) {
+    if (engine->is_leader && !atomic_load(&engine->is_throttled)) {
         tt_poke_fire(&engine->published);
     }
 }
 
 static void on_leadership(struct tt_msg *msg)
 {
-    struct lead_msg *lead = TT_CONTAINER_OF(msg, struct lead_msg, msg);
+    struct leadership_msg *lead = TT_CONTAINER_OF(msg, struct leadership_msg, msg);
     struct tt_engine *engine = lead->engine;
     engine->term = lead->term;
     tt_free(lead);
     if (engine->config.effects != NULL) {
-        tt_effects_lead(engine->config.effects, engine->term);
+        tt_effects_set_term(engine->config.effects, engine->term);
     }
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         tt_key_queue_clear(engine->lanes[i].queue);
@@ -645,11 +645,11 @@ static void on_leadership(struct tt_msg *msg)
 
 static void post_leadership(struct tt_engine *engine, uint64_t term)
 {
-    struct lead_msg *lead = TT_NEW(struct lead_msg);
+    struct leadership_msg *lead = TT_NEW(struct leadership_msg);
     lead->msg.run = on_leadership;
     lead->engine = engine;
     lead->term = term;
-    if (tt_mailbox_post_answer(tt_loop_mailbox(engine->loop), &lead->msg) != TT_OK) {
+    if (tt_mailbox_post_response(tt_loop_mailbox(engine->loop), &lead->msg) != TT_OK) {
         tt_free(lead); /* the engine is stopping */
     }
 }
@@ -657,14 +657,14 @@ static void post_leadership(struct tt_engine *engine, uint64_t term)
 static void leadership_gained(struct tt_leadership_listener *listener, uint64_t term)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(listener, struct tt_engine, leadership);
-    engine->leads = true;
+    engine->is_leader = true;
     post_leadership(engine, term);
 }
 
 static void leadership_lost(struct tt_leadership_listener *listener)
 {
     struct tt_engine *engine = TT_CONTAINER_OF(listener, struct tt_engine, leadership);
-    engine->leads = false;
+    engine->is_leader = false;
     post_leadership(engine, 0);
 }
 
@@ -674,7 +674,7 @@ static void loop_started(void *ctx)
 {
     struct tt_engine *engine = ctx;
     tt_timer_init(&engine->timer, engine->loop, timer_fired);
-    tt_timer_init(&engine->rest, engine->loop, rest_over);
+    tt_timer_init(&engine->sync_timer, engine->loop, on_sync_timer);
     tt_recorder_start(engine->recorder);
 }
 
@@ -684,7 +684,7 @@ static void loop_stopping(void *ctx)
     engine->term = 0;
     engine->is_listing = false;
     tt_timer_close(&engine->timer, NULL);
-    tt_timer_close(&engine->rest, NULL);
+    tt_timer_close(&engine->sync_timer, NULL);
     tt_recorder_stop(engine->recorder);
 }
 
@@ -714,7 +714,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     engine->config = *config;
     engine->scratch = tt_arena_new(16 << 10, SCRATCH_MAX);
     tt_list_init(&engine->waiting);
-    engine->reading = (struct tt_reading){.arena = engine->scratch, .seal = config->seal};
+    engine->change_cache = (struct tt_change_cache){.arena = engine->scratch, .seal = config->seal};
     tt_buf_init(&engine->listed, TT_KEY_SIZE_MAX + 1);
     const struct tt_key_queue_limits limits = {.key_count_max = KEYS_MAX,
                                                .backoff_ms_min = BACKOFF_MS_MIN,

@@ -36,7 +36,7 @@ void tt_observe_object_at(struct tt_observer *observer, struct tt_str ns, struct
                           uint64_t wall_ms);
 /* Reports whether the text of a stored object contains `word`, as a cheap test before parsing.
  * Returns false if item is NULL or cannot be decrypted. */
-bool tt_observe_mentions(struct tt_observer *observer, const struct tt_item *item,
+bool tt_observe_contains(struct tt_observer *observer, const struct tt_item *item,
                          const char *word);
 /* Returns which of at most 32 members the object's metadata has: bit i is set for names[i]. Scans
  * only the metadata. Returns 0 if item is NULL or cannot be decrypted. */
@@ -83,7 +83,7 @@ struct tt_engine_config {
     size_t controller_count;                  /* at least one */
     /* Minimum interval between reads of new store versions. Each read wakes the thread, which takes
      * a core from writers. 0: read every version immediately. */
-    uint32_t rest_ms;
+    uint32_t sync_interval_ms;
 };
 int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_engine,
                   struct tt_err *err) TT_MUST_USE;

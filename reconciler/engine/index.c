@@ -39,12 +39,12 @@ bool tt_index_empty(const struct tt_index *index)
     return tt_map_count(index->by_term) == 0;
 }
 
-bool tt_index_is_whole(const struct tt_index *index)
+bool tt_index_is_complete(const struct tt_index *index)
 {
     return !index->overflow;
 }
 
-static void forget(struct tt_index *index, struct tt_str key)
+static void report_overflow(struct tt_index *index, struct tt_str key)
 {
     if (!index->overflow) {
         index->overflow = true;
@@ -65,13 +65,13 @@ void tt_index_add(struct tt_index *index, struct tt_str term, struct tt_str key)
         keys = tt_map_new(index->count_max, NULL);
         if (tt_map_set(index->by_term, term, keys, NULL) != TT_OK) {
             tt_map_free(keys);
-            forget(index, key);
+            report_overflow(index, key);
             return;
         }
     }
     /* The map is used as a set; any non-NULL value works. */
     if (tt_map_set(keys, key, keys, NULL) != TT_OK) {
-        forget(index, key);
+        report_overflow(index, key);
     }
 }
 

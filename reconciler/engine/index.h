@@ -17,7 +17,7 @@ struct tt_index *tt_index_new(const char *what, size_t count_max);
 void tt_index_free(struct tt_index *index); /* accepts NULL */
 bool tt_index_empty(const struct tt_index *index);
 /* Returns false once a key has been dropped, after which tt_index_each may be incomplete. */
-bool tt_index_is_whole(const struct tt_index *index);
+bool tt_index_is_complete(const struct tt_index *index);
 /* Add or remove a key under a term. Both are idempotent. An empty term never has keys. */
 void tt_index_add(struct tt_index *index, struct tt_str term, struct tt_str key);
 void tt_index_remove(struct tt_index *index, struct tt_str term, struct tt_str key);

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "base/queue.h"
 
-enum place { PLACE_READY, PLACE_DELAYED, PLACE_ACTIVE };
+enum key_state { KEY_READY, KEY_DELAYED, KEY_ACTIVE };
 
 struct entry {
     struct tt_list link; /* in `ready`, while KEY_READY */
@@ -21,7 +21,7 @@ struct entry {
     uint64_t due_ms;     /* while KEY_DELAYED */
     size_t heap_slot;    /* index in `heap`, while KEY_DELAYED */
     uint32_t failures;   /* consecutive */
-    enum place place;    /* never idle: idle entries are freed */
+    enum key_state state;    /* never idle: idle entries are freed */
     bool again;          /* added while active */
     bool backing_off;    /* delayed because it failed */
     uint64_t again_ms;   /* when `again` is due; 0: immediately */
@@ -102,7 +102,7 @@ static void delay(struct tt_key_queue *queue, struct entry *entry, uint64_t due_
         queue->heap_cap = queue->heap_cap == 0 ? 64 : 2 * queue->heap_cap;
         queue->heap = tt_xrealloc(queue->heap, queue->heap_cap * sizeof(struct entry *));
     }
-    entry->place = PLACE_DELAYED;
+    entry->state = KEY_DELAYED;
     entry->due_ms = due_ms;
     heap_put(queue, queue->heap_count++, entry);
     heap_up(queue, entry->heap_slot);
@@ -111,7 +111,7 @@ static void delay(struct tt_key_queue *queue, struct entry *entry, uint64_t due_
 
 static void undelay(struct tt_key_queue *queue, struct entry *entry)
 {
-    TT_ASSERT(entry->place == PLACE_DELAYED);
+    TT_ASSERT(entry->state == KEY_DELAYED);
     TT_ASSERT(queue->heap[entry->heap_slot] == entry);
     size_t slot = entry->heap_slot;
     struct entry *last = queue->heap[--queue->heap_count];
@@ -125,7 +125,7 @@ static void undelay(struct tt_key_queue *queue, struct entry *entry)
 
 static void make_ready(struct tt_key_queue *queue, struct entry *entry)
 {
-    entry->place = PLACE_READY;
+    entry->state = KEY_READY;
     tt_list_push_back(&queue->ready, &entry->link);
     queue->ready_count++;
 }
@@ -160,10 +160,10 @@ bool tt_key_queue_add_at(struct tt_key_queue *queue, struct tt_str key, uint64_t
         delay(queue, entry, due_ms);
         return true;
     }
-    if (entry->place == PLACE_ACTIVE) {
+    if (entry->state == KEY_ACTIVE) {
         entry->again_ms = entry->again ? tt_u64_min(entry->again_ms, due_ms) : due_ms;
         entry->again = true;
-    } else if (entry->place == PLACE_DELAYED && !entry->backing_off && due_ms < entry->due_ms) {
+    } else if (entry->state == KEY_DELAYED && !entry->backing_off && due_ms < entry->due_ms) {
         undelay(queue, entry);
         delay(queue, entry, due_ms);
     }
@@ -187,10 +187,10 @@ bool tt_key_queue_take(struct tt_key_queue *queue, uint64_t now_ms, struct tt_st
         return false;
     }
     struct entry *entry = TT_CONTAINER_OF(link, struct entry, link);
-    TT_ASSERT(entry->place == PLACE_READY);
+    TT_ASSERT(entry->state == KEY_READY);
     queue->ready_count--;
     queue->active_count++;
-    entry->place = PLACE_ACTIVE;
+    entry->state = KEY_ACTIVE;
     entry->again = false;
     *ret_key = entry->key;
     return true;
@@ -210,7 +210,7 @@ void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_ke
 {
     struct entry *entry = tt_map_get(queue->entries, key);
     TT_ASSERT(entry != NULL);
-    TT_ASSERT(entry->place == PLACE_ACTIVE);
+    TT_ASSERT(entry->state == KEY_ACTIVE);
     queue->active_count--;
     if (outcome == TT_KEY_RETRY) {
         entry->failures++;
@@ -241,7 +241,7 @@ void tt_key_queue_clear(struct tt_key_queue *queue)
     for (size_t i = 0; tt_map_next(queue->entries, &i, &key, &value);) {
         struct entry *entry = value;
         entry->again = false;
-        if (entry->place != PLACE_ACTIVE) {
+        if (entry->state != KEY_ACTIVE) {
             (void)tt_map_remove(queue->entries, key); /* removes the current entry */
         }
     }

@@ -36,7 +36,7 @@ void tt_observe_object_at(struct tt_observer *observer, struct tt_str ns, struct
     }
 }
 
-void tt_reading_end(struct tt_reading *reading)
+void tt_change_cache_clear(struct tt_change_cache *reading)
 {
     memset(reading->items, 0, sizeof reading->items);
     tt_arena_reset(reading->arena);
@@ -44,10 +44,10 @@ void tt_reading_end(struct tt_reading *reading)
 
 /* Returns the cache entry of `item`, decrypting it on first use. Returns NULL if item is NULL or
  * unreadable. */
-static struct tt_read_item *open_item(struct tt_observer *observer, const struct tt_item *item)
+static struct tt_cached_item *open_item(struct tt_observer *observer, const struct tt_item *item)
 {
-    struct tt_reading *reading = observer->reading;
-    struct tt_read_item *read = &reading->items[0];
+    struct tt_change_cache *reading = observer->change_cache;
+    struct tt_cached_item *read = &reading->items[0];
     if (item == NULL) {
         return NULL;
     }
@@ -56,7 +56,7 @@ static struct tt_read_item *open_item(struct tt_observer *observer, const struct
     }
     TT_ASSERT(read->item == NULL || read->item == item); /* a change has two sides */
     if (!read->is_opened) {
-        *read = (struct tt_read_item){.item = item, .is_opened = true};
+        *read = (struct tt_cached_item){.item = item, .is_opened = true};
         if (!tt_item_json(reading->seal, item, reading->arena, &read->text)) {
             read->text = TT_STR("");
         }
@@ -67,7 +67,7 @@ static struct tt_read_item *open_item(struct tt_observer *observer, const struct
 bool tt_observe_view(struct tt_observer *observer, const struct tt_item *item,
                      struct tt_view *ret_view)
 {
-    struct tt_read_item *read = open_item(observer, item);
+    struct tt_cached_item *read = open_item(observer, item);
     if (read == NULL) {
         return false;
     }
@@ -76,7 +76,7 @@ bool tt_observe_view(struct tt_observer *observer, const struct tt_item *item,
         read->is_parsed = true;
         read->view.item = item;
         if (tt_key_parse(item->key, &read->view.ref) &&
-            tt_renames_read(observer->reading->arena, read->text, &doc, NULL) == TT_OK) {
+            tt_renames_read(observer->change_cache->arena, read->text, &doc, NULL) == TT_OK) {
             read->view.root = yyjson_doc_get_root(doc);
         }
     }
@@ -86,23 +86,23 @@ bool tt_observe_view(struct tt_observer *observer, const struct tt_item *item,
     return read->view.root != NULL;
 }
 
-bool tt_observe_mentions(struct tt_observer *observer, const struct tt_item *item, const char *word)
+bool tt_observe_contains(struct tt_observer *observer, const struct tt_item *item, const char *word)
 {
-    const struct tt_read_item *read = open_item(observer, item);
+    const struct tt_cached_item *read = open_item(observer, item);
     return read != NULL && tt_str_find_str(read->text, tt_str_c(word)) >= 0;
 }
 
 unsigned tt_observe_metadata(struct tt_observer *observer, const struct tt_item *item,
                              const struct tt_str names[], size_t count)
 {
-    const struct tt_read_item *read = open_item(observer, item);
+    const struct tt_cached_item *read = open_item(observer, item);
     return read != NULL && item->value.splice > 0
                ? tt_json_find_members(read->text, item->value.splice, names, count)
                : 0;
 }
 
 /* Returns the text of the metadata, cached because every controller needs it. */
-static struct tt_str metadata_of(struct tt_read_item *read)
+static struct tt_str metadata_of(struct tt_cached_item *read)
 {
     if (read->metadata.len == 0) {
         read->metadata = tt_json_find_value(read->text, TT_STR("metadata"));
@@ -113,8 +113,8 @@ static struct tt_str metadata_of(struct tt_read_item *read)
 bool tt_observe_same_metadata(struct tt_observer *observer, const struct tt_item *a,
                               const struct tt_item *b)
 {
-    struct tt_read_item *one = open_item(observer, a);
-    struct tt_read_item *other = open_item(observer, b);
+    struct tt_cached_item *one = open_item(observer, a);
+    struct tt_cached_item *other = open_item(observer, b);
     return one != NULL && other != NULL && tt_str_eq(metadata_of(one), metadata_of(other));
 }
 
@@ -122,8 +122,8 @@ bool tt_observe_same_owners(struct tt_observer *observer, const struct tt_item *
                             const struct tt_item *b)
 {
     const struct tt_str name = TT_STR("ownerReferences");
-    struct tt_read_item *one = open_item(observer, a);
-    struct tt_read_item *other = open_item(observer, b);
+    struct tt_cached_item *one = open_item(observer, a);
+    struct tt_cached_item *other = open_item(observer, b);
     return one != NULL && other != NULL &&
            tt_str_eq(tt_json_find_value(metadata_of(one), name),
                      tt_json_find_value(metadata_of(other), name));
@@ -132,7 +132,7 @@ bool tt_observe_same_owners(struct tt_observer *observer, const struct tt_item *
 struct tt_str tt_observe_text(struct tt_observer *observer, const struct tt_item *item,
                               struct tt_str part, struct tt_str name)
 {
-    const struct tt_read_item *read = open_item(observer, item);
+    const struct tt_cached_item *read = open_item(observer, item);
     if (read == NULL || item->value.splice == 0) {
         return TT_STR("");
     }
@@ -146,7 +146,7 @@ struct tt_str tt_observe_text(struct tt_observer *observer, const struct tt_item
 struct tt_str tt_observe_node(struct tt_observer *observer, const struct tt_item *pod,
                               const struct tt_item *before)
 {
-    const struct tt_read_item *read = open_item(observer, pod);
+    const struct tt_cached_item *read = open_item(observer, pod);
     return read != NULL ? tt_pod_node(pod, read->text, before) : TT_STR("");
 }
 

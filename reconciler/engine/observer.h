@@ -12,24 +12,24 @@
 #include "reconciler/engine/pass.h"
 
 /* One side of a change, decrypted and parsed once for all controllers. */
-struct tt_read_item {
+struct tt_cached_item {
     const struct tt_item *item; /* borrowed; NULL: not in use */
     bool is_opened, is_parsed;  /* `text` and `view` were attempted */
     struct tt_str text;         /* "": unreadable */
     struct tt_str metadata;     /* part of `text`; "": not searched yet */
     struct tt_view view;        /* root NULL: unreadable */
 };
-struct tt_reading {
+struct tt_change_cache {
     struct tt_arena *arena;          /* borrowed; reset after each change */
     const struct tt_pass_seal *seal; /* kept; NULL: encrypted objects are opaque */
-    struct tt_read_item items[2];    /* both sides of the change, in no order */
+    struct tt_cached_item items[2];    /* both sides of the change, in no order */
 };
 /* Clears the cache after a change and wipes decrypted text. */
-void tt_reading_end(struct tt_reading *reading);
+void tt_change_cache_clear(struct tt_change_cache *cache);
 
 struct tt_observer {
     struct tt_key_queue *queue; /* of the observing controller */
-    struct tt_reading *reading; /* of the current change */
+    struct tt_change_cache *change_cache; /* of the current change */
     struct tt_version *version; /* borrowed; contains the change and possibly later ones */
     uint64_t now_ms;            /* monotonic */
     uint64_t wall_ms;           /* Unix time at now_ms */

@@ -24,24 +24,24 @@ struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
     pass->now_ms = tt_clock_wall_ms(clock);
     pass->monotonic_ms = tt_clock_ms(clock);
     tt_rng_seed(&pass->rng, seed);
-    pass->chance = (struct tt_pass_chance){.seed = seed, .now_ms = pass->now_ms};
+    pass->replay = (struct tt_pass_replay_state){.seed = seed, .now_ms = pass->now_ms};
     return pass;
 }
 
-void tt_pass_repeat(struct tt_pass *pass, const struct tt_pass_chance *chance)
+void tt_pass_replay(struct tt_pass *pass, const struct tt_pass_replay_state *replay)
 {
-    tt_rng_seed(&pass->rng, chance->seed);
-    pass->now_ms = chance->now_ms;
-    pass->uids = chance->uids;
-    pass->chance = *chance;
+    tt_rng_seed(&pass->rng, replay->seed);
+    pass->now_ms = replay->now_ms;
+    pass->uids = replay->uids;
+    pass->replay = *replay;
 }
 
-static void make_uid(struct tt_pass *pass, char ret_uid[TT_UUID_TEXT_SIZE])
+static void generate_uid(struct tt_pass *pass, char ret_uid[TT_UUID_TEXT_SIZE])
 {
-    if (!pass->chance.has_uids) {
+    if (!pass->replay.has_uids) {
         tt_random_bytes(&pass->uids, sizeof pass->uids);
-        pass->chance.uids = pass->uids;
-        pass->chance.has_uids = true;
+        pass->replay.uids = pass->uids;
+        pass->replay.has_uids = true;
     }
     tt_rng_uuid(&pass->uids, ret_uid);
 }
@@ -50,7 +50,7 @@ void tt_pass_keep_events(struct tt_pass *pass)
 {
     tt_arena_free(TT_TAKE(pass->peeked));
     tt_arena_free(TT_TAKE(pass->arena));
-    pass->write_count = pass->also_count = pass->relied_count = 0;
+    pass->write_count = pass->side_write_count = pass->relied_count = 0;
 }
 
 void tt_pass_free(struct tt_pass *pass)
@@ -276,11 +276,11 @@ bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key)
     return i < pass->write_count;
 }
 
-static int plan_write(struct tt_pass *pass, const struct tt_pass_write *write, struct tt_err *err)
+static int add_write(struct tt_pass *pass, const struct tt_pass_write *write, struct tt_err *err)
 {
     TT_ASSERT(!tt_pass_has_written(pass, write->key));
-    for (size_t i = 0; i < pass->also_count; i++) {
-        if (tt_str_eq(pass->also[i].key, write->key)) {
+    for (size_t i = 0; i < pass->side_write_count; i++) {
+        if (tt_str_eq(pass->side_writes[i].key, write->key)) {
             return TT_FAIL(err, TT_EBUSY, "admission of an earlier write in this pass also changes this object");
         }
     }
@@ -295,7 +295,7 @@ static int plan_write(struct tt_pass *pass, const struct tt_pass_write *write, s
     return TT_OK;
 }
 
-void tt_pass_take_back(struct tt_pass *pass, size_t write_count)
+void tt_pass_truncate(struct tt_pass *pass, size_t write_count)
 {
     TT_ASSERT(write_count <= pass->write_count);
     while (pass->write_count > write_count) {
@@ -329,7 +329,7 @@ static int convert(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisio
     return r == TT_EPENDING ? TT_OK : r;
 }
 
-static int plan_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revision,
+static int add_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revision,
                     const struct tt_object *object, struct tt_err *err)
 {
     struct tt_object whole = *object;
@@ -346,7 +346,7 @@ static int plan_put(struct tt_pass *pass, struct tt_str key, uint64_t mod_revisi
         return too_large(err);
     }
     write.json = tt_str(json, buf.len);
-    return plan_write(pass, &write, err);
+    return add_write(pass, &write, err);
 }
 
 /* Generates the five-character suffix for generateName. The alphabet cannot spell words. */
@@ -361,25 +361,25 @@ static void name_suffix(struct tt_rng *rng, char out[6])
 
 /* Keeps the writes that admission added. Returns TT_EBUSY if the pass already writes one of their
  * keys. */
-static int keep_also(struct tt_pass *pass, const struct tt_admission *admission, struct tt_err *err)
+static int keep_side_writes(struct tt_pass *pass, const struct tt_admission *admission, struct tt_err *err)
 {
-    for (size_t i = 0; i < admission->also_count; i++) {
-        if (tt_pass_has_written(pass, admission->also[i].key)) {
+    for (size_t i = 0; i < admission->extra_op_count; i++) {
+        if (tt_pass_has_written(pass, admission->extra_ops[i].key)) {
             return TT_FAIL(err, TT_EBUSY, "admission of the new object changes an object that this pass already writes");
         }
     }
-    memcpy(pass->also, admission->also, sizeof pass->also);
-    pass->also_count = admission->also_count;
+    memcpy(pass->side_writes, admission->extra_ops, sizeof pass->side_writes);
+    pass->side_write_count = admission->extra_op_count;
     return TT_OK;
 }
 
-static int change(struct tt_admission *admission, struct tt_object *object,
+static int admit_update(struct tt_admission *admission, struct tt_object *object,
                   const struct tt_object *old, struct tt_err *err)
 {
     int r = tt_admit_prepare(admission, object, old, TT_PART_MAIN, err);
     r = r ? r : tt_admit_update(admission, object, old, err);
     r = r ? r : tt_object_validate_update(object, old, TT_PART_MAIN, admission->causes, err);
-    return r ? r : tt_admit_reviewed(admission, object, old, TT_PART_MAIN, err);
+    return r ? r : tt_admit_validate(admission, object, old, TT_PART_MAIN, err);
 }
 
 static int rely_on_all(struct tt_pass *pass, const struct tt_admission *admission,
@@ -406,22 +406,22 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
                                      .reviews = pass->reviews,
                                      .causes = &causes,
                                      .now_ms = pass->now_ms,
-                                     .also_count = pass->also_count};
-    memcpy(admission.also, pass->also, sizeof pass->also);
+                                     .extra_op_count = pass->side_write_count};
+    memcpy(admission.extra_ops, pass->side_writes, sizeof pass->side_writes);
     int r = params != NULL ? tt_admit_create(&admission, object, params, err)
-                           : change(&admission, object, old, err);
+                           : admit_update(&admission, object, old, err);
     if (r == TT_EPENDING) { /* continue, to collect further webhook requests */
         pass->is_pending = true;
         return TT_OK;
     }
     r = r == TT_OK ? rely_on_all(pass, &admission, err) : r;
-    pass->ns_is_ending |= admission.ns_is_ending;
-    return r != TT_OK ? r : keep_also(pass, &admission, err);
+    pass->ns_is_terminating |= admission.ns_is_terminating;
+    return r != TT_OK ? r : keep_side_writes(pass, &admission, err);
 }
 
 /* Returns TT_EBUSY if the pass already writes this name. A spec may list a name twice; the next
  * pass then finds the first object. Invalid names are left to admission. */
-static int check_unplanned(struct tt_pass *pass, const struct tt_object_ref *ref,
+static int check_unwritten(struct tt_pass *pass, const struct tt_object_ref *ref,
                            struct tt_err *err)
 {
     struct tt_str key = TT_STR_NONE;
@@ -442,14 +442,14 @@ int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_s
     tt_issues_init(&issues, pass->arena);
     char uid[TT_UUID_TEXT_SIZE];
     char suffix[6];
-    make_uid(pass, uid);
+    generate_uid(pass, uid);
     name_suffix(&pass->rng, suffix);
     const struct tt_object_create params = {
         .ns = ns, .now_ms = pass->now_ms, .uid = uid, .name_suffix = suffix};
     int r = tt_object_adopt(&object, TT_FIELDS_STRICT, &issues, err);
     if (r == TT_OK) {
-        const struct tt_object_ref wish = {kind->group, kind->plural, ns, tt_object_name(&object)};
-        r = check_unplanned(pass, &wish, err);
+        const struct tt_object_ref requested = {kind->group, kind->plural, ns, tt_object_name(&object)};
+        r = check_unwritten(pass, &requested, err);
     }
     if (r == TT_OK) {
         r = admit(pass, &object, &params, NULL, err);
@@ -460,7 +460,7 @@ int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_s
     const struct tt_object_ref ref = {kind->group, kind->plural, ns, tt_object_name(&object)};
     struct tt_str key;
     r = arena_key(pass, &ref, false, &key, err);
-    return r != TT_OK ? r : plan_put(pass, key, 0, &object, err);
+    return r != TT_OK ? r : add_put(pass, key, 0, &object, err);
 }
 
 int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
@@ -478,15 +478,15 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
     if (tt_object_deletion_complete(object)) {
         const struct tt_pass_write write = {
             .kind = TT_OP_DELETE, .key = view->item->key, .mod_revision = view->item->mod_revision};
-        return plan_write(pass, &write, err);
+        return add_write(pass, &write, err);
     }
     if (tt_object_equal(object, &old)) {
         return TT_OK;
     }
-    return plan_put(pass, view->item->key, view->item->mod_revision, object, err);
+    return add_put(pass, view->item->key, view->item->mod_revision, object, err);
 }
 
-int tt_pass_change(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    struct tt_err *err)
 {
     struct tt_object old;
@@ -528,7 +528,7 @@ int tt_pass_edit_status(struct tt_pass *pass, const struct tt_view *view,
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
     yyjson_mut_val *root = doc != NULL ? yyjson_mut_obj(doc) : NULL;
     yyjson_val *status = yyjson_obj_get(view->root, "status");
-    TT_ASSERT(kind != NULL && kind->schema == NULL && kind->home == NULL && view->root != NULL);
+    TT_ASSERT(kind != NULL && kind->schema == NULL && kind->alias == NULL && view->root != NULL);
     if (root == NULL ||
         (status != NULL &&
          !yyjson_mut_obj_add_val(doc, root, "status", yyjson_val_mut_copy(doc, status)))) {
@@ -556,7 +556,7 @@ int tt_pass_put_status(struct tt_pass *pass, const struct tt_view *view,
                                             .mod_revision = view->item->mod_revision,
                                             .json = tt_str(json, text.len),
                                             .splice = view->item->value.splice};
-        r = json != NULL ? plan_write(pass, &write, err) : too_large(err);
+        r = json != NULL ? add_write(pass, &write, err) : too_large(err);
     }
     return rely_if_unwritten(pass, view, before, r, err);
 }
@@ -565,7 +565,7 @@ int tt_pass_replace(struct tt_pass *pass, const struct tt_view *view,
                     const struct tt_object *object, struct tt_err *err)
 {
     TT_ASSERT(view->item != NULL);
-    return plan_put(pass, view->item->key, view->item->mod_revision, object, err);
+    return add_put(pass, view->item->key, view->item->mod_revision, object, err);
 }
 
 int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
@@ -573,7 +573,7 @@ int tt_pass_remove(struct tt_pass *pass, const struct tt_view *view, struct tt_e
     TT_ASSERT(view->item != NULL);
     const struct tt_pass_write write = {
         .kind = TT_OP_DELETE, .key = view->item->key, .mod_revision = view->item->mod_revision};
-    return plan_write(pass, &write, err);
+    return add_write(pass, &write, err);
 }
 
 int tt_pass_check_delete(struct tt_pass *pass, const struct tt_object_ref *ref, struct tt_err *err)
@@ -607,7 +607,7 @@ int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t gra
     if (deletion == TT_DELETION_REMOVE) {
         return tt_pass_remove(pass, view, err);
     }
-    return plan_put(pass, view->item->key, view->item->mod_revision, &object, err);
+    return add_put(pass, view->item->key, view->item->mod_revision, &object, err);
 }
 
 static int row_key(struct tt_pass *pass, struct tt_str table, struct tt_str id,
@@ -648,7 +648,7 @@ int tt_pass_put_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
     }
     write.mod_revision = item != NULL ? item->mod_revision : 0;
     write.json = tt_str(copy, json->len);
-    return plan_write(pass, &write, err);
+    return add_write(pass, &write, err);
 }
 
 int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str id,
@@ -661,7 +661,7 @@ int tt_pass_remove_row(struct tt_pass *pass, struct tt_str table, struct tt_str 
     }
     const struct tt_pass_write write = {
         .kind = TT_OP_DELETE, .key = item->key, .mod_revision = item->mod_revision};
-    return plan_write(pass, &write, err);
+    return add_write(pass, &write, err);
 }
 
 void tt_pass_requeue_after(struct tt_pass *pass, uint64_t ms)
@@ -680,7 +680,7 @@ struct tt_str tt_pass_written_name(const struct tt_pass *pass)
     return ref.name;
 }
 
-static int close_value(const struct tt_pass *pass, struct tt_str key, struct tt_value *value,
+static int encrypt_value(const struct tt_pass *pass, struct tt_str key, struct tt_value *value,
                        struct tt_err *err)
 {
     return pass->seal != NULL ? pass->seal->close(pass->seal, key, value, pass->arena, err) : TT_OK;
@@ -695,7 +695,7 @@ static int encode_write(const struct tt_pass *pass, const struct tt_pass_write *
     }
     ret_op->value =
         (struct tt_value){.codec = TT_CODEC_JSON, .splice = write->splice, .bytes = write->json};
-    return close_value(pass, write->key, &ret_op->value, err);
+    return encrypt_value(pass, write->key, &ret_op->value, err);
 }
 
 int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_bytes **ret_command,
@@ -713,17 +713,17 @@ int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_by
             return r;
         }
         if (write->kind == TT_OP_PUT) {
-            tt_txn_op_shorten(&ops[i], &compares[i], pass->version);
+            tt_txn_op_to_edit(&ops[i], &compares[i], pass->version);
         }
     }
     for (size_t i = 0; i < pass->relied_count; i++) {
         compares[compare_count++] = pass->relied[i];
     }
-    memcpy(ops + pass->write_count, pass->also, pass->also_count * sizeof ops[0]);
+    memcpy(ops + pass->write_count, pass->side_writes, pass->side_write_count * sizeof ops[0]);
     const struct tt_txn txn = {.compares = compares,
                                .compare_count = compare_count,
                                .ops = ops,
-                               .op_count = pass->write_count + pass->also_count,
+                               .op_count = pass->write_count + pass->side_write_count,
                                .actor = actor,
                                .verb = TT_STR("reconcile")};
     return tt_txn_encode(&txn, ret_command, err);

@@ -20,7 +20,7 @@
 #include "store/proposer.h"
 
 enum {
-    TT_PASS_WRITES_MAX = TT_TXN_OPS_MAX - TT_ADMISSION_ALSO_MAX,
+    TT_PASS_WRITES_MAX = TT_TXN_OPS_MAX - TT_ADMISSION_EXTRA_OPS_MAX,
     TT_PASS_SIZE_MAX =
         TT_TXN_SIZE_MAX - (256 << 10), /* of writes; the rest is for compares */
     TT_PASS_ARENA_MAX = 64 << 20,
@@ -63,7 +63,7 @@ struct tt_pass_write {
 
 /* The nondeterministic inputs of a pass. Replaying them makes a reconcile function produce the same
  * objects. */
-struct tt_pass_chance {
+struct tt_pass_replay_state {
     uint64_t seed;      /* for generated names */
     uint64_t now_ms;    /* wall clock */
     struct tt_rng uids; /* initial uid generator; valid if has_uids */
@@ -82,7 +82,7 @@ struct tt_pass {
     uint64_t monotonic_ms;           /* monotonic clock at the start, for durations */
     struct tt_rng rng;               /* for names */
     struct tt_rng uids;              /* for uids; seeded on first use */
-    struct tt_pass_chance chance;    /* as at the start of the pass */
+    struct tt_pass_replay_state replay;    /* as at the start of the pass */
     struct tt_reviews *reviews;      /* borrowed; webhook reviews (api/admission/review.h), or NULL */
     bool is_pending;                 /* webhooks must be called first; discard the writes */
     uint64_t requeue_after_ms; /* 0: reconcile again only after a change */
@@ -92,14 +92,14 @@ struct tt_pass {
     size_t write_size;                                                  /* approximate bytes */
     struct tt_compare relied[TT_TXN_COMPARES_MAX - TT_PASS_WRITES_MAX]; /* rows only read */
     size_t relied_count;
-    struct tt_txn_op also[TT_ADMISSION_ALSO_MAX]; /* writes added by admission; in the arena */
-    size_t also_count;
-    bool ns_is_ending;      /* a create failed: the namespace is terminating */
+    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX]; /* writes added by admission; in the arena */
+    size_t side_write_count;
+    bool ns_is_terminating;      /* a create failed: the namespace is terminating */
     const char *controller; /* static; recorded in effects */
     struct tt_str key;      /* borrowed; the key being reconciled */
     uint64_t term;          /* the leader's Raft term; 0 in unit tests */
     const char *component;  /* static; the source of Events */
-    struct tt_event_note events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
+    struct tt_event_occurrence events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
     size_t event_count;
     struct tt_arena *event_arena; /* owned; NULL before the first event */
 };
@@ -108,7 +108,7 @@ struct tt_pass {
 struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
                             const struct tt_clock *clock, uint64_t seed);
 /* Restores the time and random state of an earlier pass. Call it before the reconcile function. */
-void tt_pass_repeat(struct tt_pass *pass, const struct tt_pass_chance *chance);
+void tt_pass_replay(struct tt_pass *pass, const struct tt_pass_replay_state *replay);
 /* Frees everything except the events, which are recorded after the commit, so that the memory of a
  * large pass is not held until then. */
 void tt_pass_keep_events(struct tt_pass *pass);
@@ -159,7 +159,7 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
                    enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Writes the main part of an edited copy on behalf of a user. The update goes through the same
  * admission as a client's, without a subject (api/admission). */
-int tt_pass_change(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    struct tt_err *err) TT_MUST_USE;
 /* Writes the status if it has changed. If it has not and the pass has other writes, relies on the
  * object instead, so a pass always commits against the current state of its own object. */
@@ -204,7 +204,7 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
                    const char *reason, const char *fmt, ...) TT_PRINTF(5, 6);
 /* Discards all writes after the first write_count, for a group of writes that must commit
  * together. */
-void tt_pass_take_back(struct tt_pass *pass, size_t write_count);
+void tt_pass_truncate(struct tt_pass *pass, size_t write_count);
 /* Reports whether the pass already writes `key`. A second write must wait for the next pass. */
 bool tt_pass_has_written(const struct tt_pass *pass, struct tt_str key);
 /* Reports whether the next write could fail with TT_EBUSY. Use it where a pass must not end between

@@ -24,7 +24,7 @@ void tt_pass_event(struct tt_pass *pass, const struct tt_view *about, enum tt_pa
     va_start(args, fmt);
     tt_buf_vprintf(&text, fmt, args);
     va_end(args);
-    struct tt_event_note note = {.api_version = kind->api_version,
+    struct tt_event_occurrence note = {.api_version = kind->api_version,
                                  .kind = kind->kind,
                                  .ns = about->ref.ns,
                                  .name = about->ref.name,

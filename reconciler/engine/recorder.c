@@ -14,7 +14,7 @@ enum { FLUSH_MS = 200, BATCH = 64, TEXT_MAX = 32 << 10 };
 
 struct tt_recorder {
     struct tt_recorder_config config; /* immutable */
-    struct tt_event_book *book;       /* owned */
+    struct tt_event_aggregator *aggregator;       /* owned */
     struct tt_cell *stats;            /* owned; aggregator statistics for other threads */
     struct tt_timer timer;            /* one-shot, FLUSH_MS after an Event is queued */
     struct tt_propose_op op;          /* one at a time */
@@ -30,7 +30,7 @@ static void flush(struct tt_recorder *recorder);
 static void arm(struct tt_recorder *recorder)
 {
     if (recorder->is_running && !recorder->is_armed && recorder->batch_count == 0 &&
-        tt_event_book_waits(recorder->book)) {
+        tt_event_aggregator_has_pending(recorder->aggregator)) {
         recorder->is_armed = true;
         tt_timer_start(&recorder->timer, FLUSH_MS, 0);
     }
@@ -38,14 +38,14 @@ static void arm(struct tt_recorder *recorder)
 
 static void publish_stats(struct tt_recorder *recorder)
 {
-    struct tt_event_stats stats = tt_event_book_stats(recorder->book);
+    struct tt_event_stats stats = tt_event_aggregator_stats(recorder->aggregator);
     tt_cell_write(recorder->stats, &stats);
 }
 
-void tt_recorder_take(struct tt_recorder *recorder, const struct tt_pass *pass)
+void tt_recorder_record(struct tt_recorder *recorder, const struct tt_pass *pass)
 {
     for (size_t i = 0; i < pass->event_count; i++) {
-        tt_event_book_note(recorder->book, &pass->events[i], pass->now_ms);
+        tt_event_aggregator_record(recorder->aggregator, &pass->events[i], pass->now_ms);
     }
     publish_stats(recorder);
     arm(recorder);
@@ -54,7 +54,7 @@ void tt_recorder_take(struct tt_recorder *recorder, const struct tt_pass *pass)
 static void settle(struct tt_recorder *recorder, enum tt_event_outcome outcome)
 {
     for (size_t i = 0; i < recorder->batch_count; i++) {
-        tt_event_book_settle(recorder->book, recorder->batch[i], outcome);
+        tt_event_aggregator_complete(recorder->aggregator, recorder->batch[i], outcome);
     }
     recorder->batch_count = 0;
     publish_stats(recorder);
@@ -63,29 +63,29 @@ static void settle(struct tt_recorder *recorder, enum tt_event_outcome outcome)
 
 /* ---- one Event ---- */
 
-static int plan_create(struct tt_pass *pass, const struct tt_event_book *book,
+static int create_event(struct tt_pass *pass, const struct tt_event_aggregator *aggregator,
                        const struct tt_event *event, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_mut_doc *doc = NULL;
     tt_buf_init(&text, TEXT_MAX);
-    tt_event_write(book, event, &text);
+    tt_event_write(aggregator, event, &text);
     if (!tt_buf_ok(&text)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the Event exceeds the size limit");
     }
     const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("Event"));
     TT_ASSERT(kind != NULL);
     int r =
-        tt_json_parse(pass->arena, tt_buf_view(&text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        tt_json_parse(pass->arena, tt_buf_view(&text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     return r == TT_OK ? tt_pass_create(pass, kind, event->ns, doc, err) : r;
 }
 
-static int plan_update(struct tt_pass *pass, const struct tt_view *there,
+static int update_event(struct tt_pass *pass, const struct tt_view *existing,
                        const struct tt_event *event, struct tt_err *err)
 {
     struct tt_object object;
     char text[TT_TIME_TEXT_SIZE];
-    int r = tt_pass_edit(pass, there, &object, err);
+    int r = tt_pass_edit(pass, existing, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -94,18 +94,18 @@ static int plan_update(struct tt_pass *pass, const struct tt_view *there,
         !tt_json_put_str(object.doc, object.root, TT_STR("lastTimestamp"), last)) {
         return TT_FAIL(err, TT_ETOOLARGE, "update Event: memory limit exceeded");
     }
-    return tt_pass_update(pass, there, &object, TT_PART_MAIN, err);
+    return tt_pass_update(pass, existing, &object, TT_PART_MAIN, err);
 }
 
-int tt_recorder_plan(struct tt_pass *pass, const struct tt_event_book *book,
-                     const struct tt_event *event, bool *ret_is_planned, struct tt_err *err)
+int tt_recorder_add_write(struct tt_pass *pass, const struct tt_event_aggregator *aggregator,
+                     const struct tt_event *event, bool *ret_is_added, struct tt_err *err)
 {
     const struct tt_object_ref ns_ref = {.resource = TT_STR("namespaces"), .name = event->ns};
     const struct tt_object_ref ref = {
         .resource = TT_STR("events"), .ns = event->ns, .name = tt_str_c(event->name)};
     struct tt_view ns;
-    struct tt_view there;
-    *ret_is_planned = false;
+    struct tt_view existing;
+    *ret_is_added = false;
     int r = tt_pass_get(pass, &ns_ref, &ns, err);
     if (r == TT_OK && (ns.item == NULL || tt_view_is_deleting(&ns))) {
         return TT_OK;
@@ -114,13 +114,13 @@ int tt_recorder_plan(struct tt_pass *pass, const struct tt_event_book *book,
         r = tt_pass_rely(pass, &ns, err);
     }
     if (r == TT_OK) {
-        r = tt_pass_get(pass, &ref, &there, err);
+        r = tt_pass_get(pass, &ref, &existing, err);
     }
     if (r == TT_OK) {
-        r = there.item == NULL ? plan_create(pass, book, event, err)
-                               : plan_update(pass, &there, event, err);
+        r = existing.item == NULL ? create_event(pass, aggregator, event, err)
+                               : update_event(pass, &existing, event, err);
     }
-    *ret_is_planned = r == TT_OK;
+    *ret_is_added = r == TT_OK;
     return r;
 }
 
@@ -129,36 +129,36 @@ int tt_recorder_plan(struct tt_pass *pass, const struct tt_event_book *book,
 static void committed(struct tt_propose_op *op)
 {
     struct tt_recorder *recorder = op->ctx;
-    settle(recorder, op->code == TT_OK ? TT_EVENT_WRITTEN : TT_EVENT_LATER);
+    settle(recorder, op->code == TT_OK ? TT_EVENT_WRITTEN : TT_EVENT_RETRY);
 }
 
 /* Adds an Event to the batch, or drops it if its write cannot be built. */
-static void plan_one(struct tt_recorder *recorder, struct tt_pass *pass,
+static void add_to_batch(struct tt_recorder *recorder, struct tt_pass *pass,
                      const struct tt_event *event)
 {
     struct tt_err err;
-    bool is_planned;
+    bool is_added;
     tt_err_init(&err);
-    if (tt_recorder_plan(pass, recorder->book, event, &is_planned, &err) != TT_OK) {
+    if (tt_recorder_add_write(pass, recorder->aggregator, event, &is_added, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "reconciler", "cannot write an Event", TT_F_C("name", event->name),
                TT_F_ERR(&err));
     }
-    if (is_planned) {
+    if (is_added) {
         recorder->batch[recorder->batch_count++] = event;
     } else {
-        tt_event_book_settle(recorder->book, event, TT_EVENT_DROPPED);
+        tt_event_aggregator_complete(recorder->aggregator, event, TT_EVENT_DROPPED);
     }
 }
 
-static struct tt_pass *plan_batch(struct tt_recorder *recorder)
+static struct tt_pass *build_batch(struct tt_recorder *recorder)
 {
     TT_AUTO(tt_version) version = tt_store_version(recorder->config.store);
     TT_AUTO(tt_kinds) kinds = tt_registry_get(recorder->config.registry);
     struct tt_pass *pass =
         tt_pass_new(version, kinds, recorder->config.clock, recorder->config.seed);
     const struct tt_event *event = NULL;
-    while (recorder->batch_count < BATCH && (event = tt_event_book_take(recorder->book)) != NULL) {
-        plan_one(recorder, pass, event);
+    while (recorder->batch_count < BATCH && (event = tt_event_aggregator_take(recorder->aggregator)) != NULL) {
+        add_to_batch(recorder, pass, event);
     }
     return pass;
 }
@@ -167,7 +167,7 @@ static void flush(struct tt_recorder *recorder)
 {
     struct tt_err err;
     tt_err_init(&err);
-    TT_AUTO(tt_pass) pass = plan_batch(recorder);
+    TT_AUTO(tt_pass) pass = build_batch(recorder);
     struct tt_bytes *command = NULL;
     if (pass->write_count == 0) {
         settle(recorder, TT_EVENT_WRITTEN); /* the stored Events are up to date */
@@ -183,7 +183,7 @@ static void flush(struct tt_recorder *recorder)
                                           .done = committed,
                                           .ctx = recorder};
     if (recorder->config.proposer->propose(recorder->config.proposer, &recorder->op) != TT_OK) {
-        settle(recorder, TT_EVENT_LATER); /* retried at the next flush */
+        settle(recorder, TT_EVENT_RETRY); /* retried at the next flush */
     }
 }
 
@@ -202,7 +202,7 @@ struct tt_recorder *tt_recorder_new(const struct tt_recorder_config *config)
 {
     struct tt_recorder *recorder = TT_NEW(struct tt_recorder);
     recorder->config = *config;
-    recorder->book = tt_event_book_new(TT_STR_NONE, config->seed);
+    recorder->aggregator = tt_event_aggregator_new(TT_STR_NONE, config->seed);
     recorder->stats = tt_cell_new(sizeof(struct tt_event_stats));
     return recorder;
 }
@@ -210,7 +210,7 @@ struct tt_recorder *tt_recorder_new(const struct tt_recorder_config *config)
 void tt_recorder_free(struct tt_recorder *recorder)
 {
     if (recorder != NULL) {
-        tt_event_book_free(recorder->book);
+        tt_event_aggregator_free(recorder->aggregator);
         tt_cell_free(recorder->stats);
         tt_free(recorder);
     }

@@ -33,12 +33,12 @@ void tt_recorder_free(struct tt_recorder *recorder);  /* after the loop has ende
 void tt_recorder_start(struct tt_recorder *recorder); /* on the loop */
 void tt_recorder_stop(struct tt_recorder *recorder);  /* on the loop; closes the timer */
 /* Copies the Events of a pass and schedules them for writing. */
-void tt_recorder_take(struct tt_recorder *recorder, const struct tt_pass *pass);
+void tt_recorder_record(struct tt_recorder *recorder, const struct tt_pass *pass);
 struct tt_event_stats tt_recorder_stats(const struct tt_recorder *recorder);
 /* Adds the write of one Event to the pass. Sets *ret_is_added to false if its namespace is missing
  * or terminating. Exported so that tests can call it without a loop. */
-int tt_recorder_plan(struct tt_pass *pass, const struct tt_event_book *book,
-                     const struct tt_event *event, bool *ret_is_planned,
+int tt_recorder_add_write(struct tt_pass *pass, const struct tt_event_aggregator *aggregator,
+                     const struct tt_event *event, bool *ret_is_added,
                      struct tt_err *err) TT_MUST_USE;
 
 #endif

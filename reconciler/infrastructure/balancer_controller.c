@@ -30,10 +30,10 @@ enum {
     AWS_WRITE_MS = 60000,    /* commands run sequentially */
     REPEAT_MS = 1000,        /* retry delay of a write without effect */
     AWS_REPEAT_MS = 3000,    /* longer, because AWS is polled less often */
-    REFUSED_MS = 3000,       /* retry delay after a HAProxy error */
-    ORDERS_SIZE_MAX = 12000, /* approximate, per write: HAProxy reads 16 KiB lines */
-    ORDER_SIZE = 400,        /* per command, excluding names */
-    ORDER_NAMES = 4,         /* occurrences of the names in a command */
+    REJECTED_MS = 3000,       /* retry delay after a HAProxy error */
+    COMMANDS_SIZE_MAX = 12000, /* approximate, per write: HAProxy reads 16 KiB lines */
+    COMMAND_SIZE = 400,        /* per command, excluding names */
+    COMMAND_NAMES = 4,         /* occurrences of the names in a command */
     ADDRESS_TEXT_SIZE = 64,
     ABANDONED_MS = 300000, /* a deleted, unreachable balancer is released after this */
 };
@@ -41,19 +41,19 @@ enum {
 #define FINALIZER "infra.tutti.dev/loadbalancer"
 #define WATCH     "watch"
 #define WRITE     "write"
-#define TURN      "status.repairTime"
+#define REPAIR_TIME      "status.repairTime"
 
-struct balancer_plan {
+struct balancer_pass {
     struct tt_pass *pass;       /* borrowed */
     struct tt_view view;        /* the LoadBalancer; item NULL: not found */
     struct tt_object object;    /* mutable copy */
     struct tt_effect_row watch;
     struct tt_effect_row write;
-    yyjson_val *seen;           /* last observed backend; NULL: unknown */
-    uint64_t seen_ms;           /* time of the last successful watch; 0: never */
-    yyjson_mut_val *orders;     /* for the next write */
-    size_t order_size;          /* approximate bytes */
-    size_t mended;              /* servers that hold a repair slot */
+    yyjson_val *observed;           /* last observed backend; NULL: unknown */
+    uint64_t observed_ms;           /* time of the last successful watch; 0: never */
+    yyjson_mut_val *commands;     /* for the next write */
+    size_t commands_size;          /* approximate bytes */
+    size_t repairing;              /* servers that hold a repair slot */
     size_t attached;            /* backends whose servers may be registered */
 };
 /* One LoadBalancerBackend. */
@@ -61,26 +61,26 @@ struct server {
     const struct tt_view *view;   /* the LoadBalancerBackend */
     struct tt_str name;           /* NAMESPACE.NAME */
     struct tt_str address;        /* desired address; may be empty */
-    yyjson_val *there;            /* NULL: not registered, or unknown */
+    yyjson_val *actual;            /* NULL: not registered, or unknown */
     bool is_allowed;              /* its namespace may use the balancer */
     bool is_attached;             /* it has the finalizer */
     bool is_waiting;              /* it waits for a repair slot */
-    struct balancer_situation is;
+    struct balancer_state state;
 };
 
 /* Returns the milliseconds until the wall time at_ms, or 0 if it has passed. */
-static uint64_t left_ms(const struct balancer_plan *plan, uint64_t at_ms)
+static uint64_t left_ms(const struct balancer_pass *rec, uint64_t at_ms)
 {
-    return at_ms > plan->pass->now_ms ? at_ms - plan->pass->now_ms : 0;
+    return at_ms > rec->pass->now_ms ? at_ms - rec->pass->now_ms : 0;
 }
 
 /* ---- one server ---- */
 
-static bool is_allowed(const struct balancer_plan *plan, struct tt_str ns)
+static bool is_allowed(const struct balancer_pass *rec, struct tt_str ns)
 {
     size_t i, count;
     yyjson_val *item;
-    yyjson_arr_foreach(tt_json_get(plan->view.root, "spec.namespaces"), i, count, item)
+    yyjson_arr_foreach(tt_json_get(rec->view.root, "spec.namespaces"), i, count, item)
     {
         if (tt_str_eq_c(tt_json_str_of(item), "*") || tt_str_eq(tt_json_str_of(item), ns)) {
             return true;
@@ -89,11 +89,11 @@ static bool is_allowed(const struct balancer_plan *plan, struct tt_str ns)
     return false;
 }
 
-static yyjson_val *find_server(const struct balancer_plan *plan, struct tt_str name)
+static yyjson_val *find_server(const struct balancer_pass *rec, struct tt_str name)
 {
     size_t i, count;
     yyjson_val *item;
-    yyjson_arr_foreach(yyjson_obj_get(plan->seen, "servers"), i, count, item)
+    yyjson_arr_foreach(yyjson_obj_get(rec->observed, "servers"), i, count, item)
     {
         if (tt_str_eq(tt_json_get_str(item, "name"), name)) {
             return item;
@@ -104,7 +104,7 @@ static yyjson_val *find_server(const struct balancer_plan *plan, struct tt_str n
 
 /* Formats the desired address as the load balancer reports it. Returns "" if spec.address is not an
  * IP address. */
-static struct tt_str address_of(const struct balancer_plan *plan, const struct tt_view *view)
+static struct tt_str address_of(const struct balancer_pass *rec, const struct tt_view *view)
 {
     struct tt_str ip = tt_view_str(view, "spec.address");
     char text[ADDRESS_TEXT_SIZE];
@@ -116,13 +116,13 @@ static struct tt_str address_of(const struct balancer_plan *plan, const struct t
         inet_ntop(family, binary, text, sizeof text) == NULL) {
         return TT_STR("");
     }
-    const char *full = tt_arena_printf(plan->pass->arena, is_v6 ? "[%s]:%lld" : "%s:%lld", text,
+    const char *full = tt_arena_printf(rec->pass->arena, is_v6 ? "[%s]:%lld" : "%s:%lld", text,
                                        (long long)tt_view_i64(view, "spec.port", 0));
     return full != NULL ? tt_str_c(full) : TT_STR("");
 }
 
 /* Returns the wall time at which draining ends, or 0 if there is no deadline. */
-static uint64_t end_ms(const struct server *server)
+static uint64_t drain_deadline_ms(const struct server *server)
 {
     uint64_t since_ms = 0;
     (void)tt_time_parse(tt_view_str(server->view, "metadata.deletionTimestamp"), &since_ms);
@@ -130,92 +130,92 @@ static uint64_t end_ms(const struct server *server)
     return since_ms > 0 ? since_ms + (uint64_t)drain_s * 1000 : 0;
 }
 
-static bool is_at(const struct server *server)
+static bool has_address(const struct server *server)
 {
     return server->address.len == 0 ||
-           tt_str_eq(server->address, tt_json_get_str(server->there, "address"));
+           tt_str_eq(server->address, tt_json_get_str(server->actual, "address"));
 }
 
 static bool has_weight(const struct server *server)
 {
-    return tt_json_get_i64(server->there, "weight", 0) ==
+    return tt_json_get_i64(server->actual, "weight", 0) ==
            tt_view_i64(server->view, "spec.weight", 0);
 }
 
 /* Returns the HAProxy's start time, which is part of the desired-state hash. A restart loses all
  * servers; they are then added as new ones, not treated as drift. */
-static yyjson_val *start_of(const struct balancer_plan *plan)
+static yyjson_val *start_of(const struct balancer_pass *rec)
 {
-    return yyjson_obj_get(plan->seen, "started");
+    return yyjson_obj_get(rec->observed, "started");
 }
 
-static void judge(struct balancer_plan *plan, struct server *server)
+static void read_state(struct balancer_pass *rec, struct server *server)
 {
-    yyjson_val *there = server->there;
+    yyjson_val *actual = server->actual;
     bool is_leaving = tt_view_is_deleting(server->view) || !server->is_allowed;
-    uint64_t late_ms = is_leaving ? end_ms(server) : 0;
-    server->is = (struct balancer_situation){
-        .is_leaving = is_leaving,
-        .is_late = late_ms > 0 && left_ms(plan, late_ms) == 0,
-        .is_there = there != NULL,
-        .is_changed = there != NULL && !(is_at(server) && has_weight(server)),
-        .is_out = tt_str_eq_c(tt_json_get_str(there, "state"), "Out"),
-        .is_busy = yyjson_is_true(yyjson_obj_get(there, "busy")),
-        .is_applied = tt_drift_is_applied(plan->pass, server->view, start_of(plan)),
+    uint64_t late_ms = is_leaving ? drain_deadline_ms(server) : 0;
+    server->state = (struct balancer_state){
+        .is_removing = is_leaving,
+        .is_drain_expired = late_ms > 0 && left_ms(rec, late_ms) == 0,
+        .exists = actual != NULL,
+        .is_changed = actual != NULL && !(has_address(server) && has_weight(server)),
+        .is_disabled = tt_str_eq_c(tt_json_get_str(actual, "state"), "Out"),
+        .is_busy = yyjson_is_true(yyjson_obj_get(actual, "busy")),
+        .is_applied = tt_drift_is_applied(rec->pass, server->view, start_of(rec)),
         .drift = tt_drift_policy_of(server->view->root)};
-    if (server->is.is_there && late_ms > 0 && !server->is.is_late) {
-        tt_pass_requeue_after(plan->pass, left_ms(plan, late_ms));
+    if (server->state.exists && late_ms > 0 && !server->state.is_drain_expired) {
+        tt_pass_requeue_after(rec->pass, left_ms(rec, late_ms));
     }
 }
 
 /* Adds the server's command to the next write if it fits. Omitted commands follow in a later
  * write. */
-static int order(struct balancer_plan *plan, const struct server *server, struct tt_err *err)
+static int add_command(struct balancer_pass *rec, const struct server *server, struct tt_err *err)
 {
-    const char *what = balancer_order(balancer_decide(&server->is));
+    const char *what = balancer_command(balancer_decide(&server->state));
     const struct tt_view *view = server->view;
-    size_t names = server->name.len + tt_view_str(&plan->view, "spec.backend").len;
-    size_t size = ORDER_SIZE + ORDER_NAMES * names;
-    if (what == NULL || plan->order_size + size > ORDERS_SIZE_MAX || server->is_waiting) {
+    size_t names = server->name.len + tt_view_str(&rec->view, "spec.backend").len;
+    size_t size = COMMAND_SIZE + COMMAND_NAMES * names;
+    if (what == NULL || rec->commands_size + size > COMMANDS_SIZE_MAX || server->is_waiting) {
         return TT_OK;
     }
     yyjson_mut_val *one = TT_JSON_BUILD(
-        plan->object.doc, "{do: %, name: %, ip: %, port: %, weight: %, check: %?}", TT_IN(what),
+        rec->object.doc, "{do: %, name: %, ip: %, port: %, weight: %, check: %?}", TT_IN(what),
         TT_IN(server->name), TT_IN(tt_view_str(view, "spec.address")),
         TT_IN(tt_view_i64(view, "spec.port", 0)), TT_IN(tt_view_i64(view, "spec.weight", 0)),
-        TT_IN(tt_json_get(plan->view.root, "spec.check")));
-    plan->order_size += size;
-    return yyjson_mut_arr_append(plan->orders, one) ? TT_OK
+        TT_IN(tt_json_get(rec->view.root, "spec.check")));
+    rec->commands_size += size;
+    return yyjson_mut_arr_append(rec->commands, one) ? TT_OK
                                                     : TT_TOO_LARGE(err, "the load balancer status");
 }
 
 /* Returns the error of the last write if that write included this server. */
-static struct tt_str complaint_of(const struct balancer_plan *plan, const struct server *server)
+static struct tt_str write_error_of(const struct balancer_pass *rec, const struct server *server)
 {
     size_t i, count;
     yyjson_val *one;
-    yyjson_arr_foreach(yyjson_obj_get(plan->write.request, "orders"), i, count, one)
+    yyjson_arr_foreach(yyjson_obj_get(rec->write.request, "orders"), i, count, one)
     {
         if (tt_str_eq(tt_json_get_str(one, "name"), server->name)) {
-            return tt_json_get_str(plan->write.result, "complaint");
+            return tt_json_get_str(rec->write.result, "complaint");
         }
     }
     return TT_STR_NONE;
 }
 
-static struct tt_str what_happened(const struct server *server)
+static struct tt_str drift_message(const struct server *server)
 {
-    return !server->is.is_there ? TT_STR("the server was removed from the load balancer externally")
-           : server->is.is_out  ? TT_STR("the server was disabled in the load balancer externally")
+    return !server->state.exists ? TT_STR("the server was removed from the load balancer externally")
+           : server->state.is_disabled  ? TT_STR("the server was disabled in the load balancer externally")
                                 : TT_STR("the server was changed in the load balancer externally");
 }
 
-static struct tt_condition condition_of(const struct balancer_plan *plan,
+static struct tt_condition condition_of(const struct balancer_pass *rec,
                                         const struct server *server)
 {
-    struct tt_str state = tt_json_get_str(server->there, "state");
-    struct tt_str complaint = complaint_of(plan, server);
-    if (plan->view.item == NULL) {
+    struct tt_str state = tt_json_get_str(server->actual, "state");
+    struct tt_str error = write_error_of(rec, server);
+    if (rec->view.item == NULL) {
         return (struct tt_condition){"Ready", "False", "LoadBalancerNotFound",
                                      TT_STR("the LoadBalancer does not exist")};
     }
@@ -224,23 +224,23 @@ static struct tt_condition condition_of(const struct balancer_plan *plan,
             "Ready", "False", "NotAllowed",
             TT_STR("this namespace is not listed in the LoadBalancer's spec.namespaces")};
     }
-    if (plan->seen == NULL) {
+    if (rec->observed == NULL) {
         return (struct tt_condition){"Ready", "Unknown", "Unreachable",
                                      TT_STR("the load balancer does not respond")};
     }
-    if (server->is.is_leaving) {
+    if (server->state.is_removing) {
         return (struct tt_condition){"Ready", "False", "Leaving",
                                      TT_STR("the server is draining and gets no new requests")};
     }
-    if (balancer_judge(&server->is) == TT_DRIFT_TELL) {
-        return (struct tt_condition){"Ready", "False", "Drifted", what_happened(server)};
+    if (balancer_drift_action(&server->state) == TT_DRIFT_ACTION_REPORT) {
+        return (struct tt_condition){"Ready", "False", "Drifted", drift_message(server)};
     }
-    if (balancer_judge(&server->is) == TT_DRIFT_LEAVE &&
-        (!server->is.is_there || server->is.is_out)) {
-        return (struct tt_condition){"Ready", "False", "OutOfService", what_happened(server)};
+    if (balancer_drift_action(&server->state) == TT_DRIFT_ACTION_IGNORE &&
+        (!server->state.exists || server->state.is_disabled)) {
+        return (struct tt_condition){"Ready", "False", "OutOfService", drift_message(server)};
     }
-    if (server->there == NULL) {
-        return complaint.len > 0 ? (struct tt_condition){"Ready", "False", "Refused", complaint}
+    if (server->actual == NULL) {
+        return error.len > 0 ? (struct tt_condition){"Ready", "False", "Refused", error}
                                  : (struct tt_condition){"Ready", "False", "Joining",
                                                          TT_STR("the server is being added")};
     }
@@ -249,169 +249,169 @@ static struct tt_condition condition_of(const struct balancer_plan *plan,
     }
     return tt_str_eq_c(state, "Down")
                ? (struct tt_condition){"Ready", "False", "Down",
-                                       tt_json_get_str(server->there, "check")}
+                                       tt_json_get_str(server->actual, "check")}
                : (struct tt_condition){"Ready", "False", "Starting",
                                        TT_STR("waiting for health checks to pass")};
 }
 
-static bool list_differences(const struct balancer_plan *plan, const struct server *server,
+static bool list_differences(const struct balancer_pass *rec, const struct server *server,
                              struct tt_drift *drift)
 {
-    struct tt_str address = tt_json_get_str(server->there, "address");
+    struct tt_str address = tt_json_get_str(server->actual, "address");
     yyjson_val *weight = tt_json_get(server->view->root, "spec.weight");
-    yyjson_val *is_weight = yyjson_obj_get(server->there, "weight");
-    if (!server->is.is_there) {
+    yyjson_val *is_weight = yyjson_obj_get(server->actual, "weight");
+    if (!server->state.exists) {
         return tt_drift_add(drift, TT_STR("server"), server->name, TT_STR(""));
     }
-    return (!server->is.is_out ||
+    return (!server->state.is_disabled ||
             tt_drift_add(drift, TT_STR("state"), TT_STR("enabled"), TT_STR("disabled"))) &&
-           (is_at(server) || tt_drift_add(drift, TT_STR("address"), server->address, address)) &&
+           (has_address(server) || tt_drift_add(drift, TT_STR("address"), server->address, address)) &&
            (has_weight(server) ||
-            tt_drift_add(drift, TT_STR("weight"), tt_drift_text(plan->pass, weight),
-                         tt_drift_text(plan->pass, is_weight)));
+            tt_drift_add(drift, TT_STR("weight"), tt_drift_text(rec->pass, weight),
+                         tt_drift_text(rec->pass, is_weight)));
 }
 
 /* Acquires a repair slot, or sets is_waiting if all are taken. A server that cannot be repaired is
  * retried indefinitely, but its slot expires after a few minutes. Returns false if the arena is
  * full. */
-static bool take_turn(struct balancer_plan *plan, struct server *server, struct tt_object *object)
+static bool acquire_slot(struct balancer_pass *rec, struct server *server, struct tt_object *object)
 {
     char text[TT_TIME_TEXT_SIZE];
-    if (tt_view_str(server->view, TURN).len > 0) {
+    if (tt_view_str(server->view, REPAIR_TIME).len > 0) {
         return true;
     }
-    server->is_waiting = plan->mended >= TT_DRIFT_LIMIT;
+    server->is_waiting = rec->repairing >= TT_DRIFT_LIMIT;
     if (server->is_waiting) {
         return true;
     }
-    plan->mended++;
-    tt_pass_event(plan->pass, server->view, TT_EVENT_NORMAL, "Repaired", "%.*s: repairing the drift",
-                  TT_STR_ARG(what_happened(server)));
-    return tt_json_set_str(object->doc, object->root, TURN,
-                           tt_str(text, tt_time_format(plan->pass->now_ms, text)));
+    rec->repairing++;
+    tt_pass_event(rec->pass, server->view, TT_EVENT_NORMAL, "Repaired", "%.*s: repairing the drift",
+                  TT_STR_ARG(drift_message(server)));
+    return tt_json_set_str(object->doc, object->root, REPAIR_TIME,
+                           tt_str(text, tt_time_format(rec->pass->now_ms, text)));
 }
 
 /* Writes the server's drift status. Leaves it unchanged while the load balancer is unreachable. */
-static bool tell_drift(struct balancer_plan *plan, struct server *server, struct tt_object *object)
+static bool write_drift(struct balancer_pass *rec, struct server *server, struct tt_object *object)
 {
     struct tt_drift drift = {.doc = object->doc};
-    enum tt_drift_action action = balancer_judge(&server->is);
-    bool is_drift = action != TT_DRIFT_NOTHING && action != TT_DRIFT_APPLY;
-    if (plan->view.item == NULL || server->is.is_leaving) {
-        tt_drift_forget_applied(object); /* it may be added again later */
-    } else if (plan->seen == NULL) {
+    enum tt_drift_action action = balancer_drift_action(&server->state);
+    bool is_drift = action != TT_DRIFT_ACTION_NONE && action != TT_DRIFT_ACTION_APPLY;
+    if (rec->view.item == NULL || server->state.is_removing) {
+        tt_drift_clear_applied(object); /* it may be added again later */
+    } else if (rec->observed == NULL) {
         return true;
-    } else if (action == TT_DRIFT_NOTHING &&
-               !tt_drift_note_applied(plan->pass, server->view, object, start_of(plan))) {
+    } else if (action == TT_DRIFT_ACTION_NONE &&
+               !tt_drift_set_applied(rec->pass, server->view, object, start_of(rec))) {
         return false;
     }
-    return (!is_drift || list_differences(plan, server, &drift)) &&
-           (action != TT_DRIFT_MEND || take_turn(plan, server, object)) &&
-           tt_drift_write(plan->pass, server->view, object, &drift);
+    return (!is_drift || list_differences(rec, server, &drift)) &&
+           (action != TT_DRIFT_ACTION_REPAIR || acquire_slot(rec, server, object)) &&
+           tt_drift_write(rec->pass, server->view, object, &drift);
 }
 
-static int tell_server(struct balancer_plan *plan, struct server *server, struct tt_object *object,
+static int write_server_status(struct balancer_pass *rec, struct server *server, struct tt_object *object,
                        struct tt_err *err)
 {
-    const struct tt_condition ready = condition_of(plan, server);
+    const struct tt_condition ready = condition_of(rec, server);
     int64_t generation = tt_view_i64(server->view, "metadata.generation", 0);
-    if (!tell_drift(plan, server, object) ||
-        !tt_pass_set_condition(plan->pass, server->view, object, &ready) ||
+    if (!write_drift(rec, server, object) ||
+        !tt_pass_set_condition(rec->pass, server->view, object, &ready) ||
         !tt_json_set(object->doc, object->root, "status.observedGeneration",
                      yyjson_mut_sint(object->doc, generation))) {
         return TT_TOO_LARGE(err, "the load balancer status");
     }
-    return tt_pass_update(plan->pass, server->view, object, TT_PART_STATUS, err);
+    return tt_pass_update(rec->pass, server->view, object, TT_PART_STATUS, err);
 }
 
 /* Reports whether the LoadBalancer is being deleted and its HAProxy has been unreachable long
  * enough to be considered deleted too. */
-static bool is_abandoned(const struct balancer_plan *plan)
+static bool is_abandoned(const struct balancer_pass *rec)
 {
     uint64_t since_ms = 0;
-    return plan->seen == NULL && plan->watch.state == TT_EFFECT_DONE &&
-           tt_time_parse(tt_view_str(&plan->view, "metadata.deletionTimestamp"), &since_ms) &&
-           left_ms(plan, since_ms + ABANDONED_MS) == 0 &&
-           left_ms(plan, plan->seen_ms + ABANDONED_MS) == 0;
+    return rec->observed == NULL && rec->watch.state == TT_EFFECT_DONE &&
+           tt_time_parse(tt_view_str(&rec->view, "metadata.deletionTimestamp"), &since_ms) &&
+           left_ms(rec, since_ms + ABANDONED_MS) == 0 &&
+           left_ms(rec, rec->observed_ms + ABANDONED_MS) == 0;
 }
 
 /* Reconciles one backend. Adds the finalizer before the server, and only while the HAProxy is
  * reachable. Removes it once the server is removed or the load balancer no longer exists. */
-static int keep_server(struct balancer_plan *plan, struct server *server, struct tt_err *err)
+static int reconcile_server(struct balancer_pass *rec, struct server *server, struct tt_err *err)
 {
     struct tt_object object;
-    bool is_gone = plan->view.item == NULL || is_abandoned(plan) ||
-                   (plan->seen != NULL && !server->is.is_there);
-    int r = tt_pass_edit(plan->pass, server->view, &object, err);
+    bool is_gone = rec->view.item == NULL || is_abandoned(rec) ||
+                   (rec->observed != NULL && !server->state.exists);
+    int r = tt_pass_edit(rec->pass, server->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
     server->is_attached = tt_object_has_finalizer(&object, TT_STR(FINALIZER));
-    if (server->is.is_leaving && server->is_attached && is_gone) {
-        return tt_pass_remove_finalizer(plan->pass, server->view, &object, FINALIZER, err);
+    if (server->state.is_removing && server->is_attached && is_gone) {
+        return tt_pass_remove_finalizer(rec->pass, server->view, &object, FINALIZER, err);
     }
-    if (!server->is.is_leaving && !server->is_attached && plan->seen != NULL) {
-        plan->attached++;
-        return tt_pass_add_finalizer(plan->pass, server->view, &object, FINALIZER, err);
+    if (!server->state.is_removing && !server->is_attached && rec->observed != NULL) {
+        rec->attached++;
+        return tt_pass_add_finalizer(rec->pass, server->view, &object, FINALIZER, err);
     }
-    plan->attached += server->is_attached;
-    r = tell_server(plan, server, &object, err);
-    return r == TT_OK && plan->seen != NULL && server->is_attached ? order(plan, server, err) : r;
+    rec->attached += server->is_attached;
+    r = write_server_status(rec, server, &object, err);
+    return r == TT_OK && rec->observed != NULL && server->is_attached ? add_command(rec, server, err) : r;
 }
 
-static int see_server(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct balancer_plan *plan = ctx;
+    struct balancer_pass *rec = ctx;
     struct server server = {.view = view};
-    if (!tt_str_eq(tt_view_str(view, "spec.loadBalancer"), plan->view.ref.name)) {
+    if (!tt_str_eq(tt_view_str(view, "spec.loadBalancer"), rec->view.ref.name)) {
         return TT_OK;
     }
-    const char *name = tt_arena_printf(plan->pass->arena, "%.*s.%.*s", TT_STR_ARG(view->ref.ns),
+    const char *name = tt_arena_printf(rec->pass->arena, "%.*s.%.*s", TT_STR_ARG(view->ref.ns),
                                        TT_STR_ARG(view->ref.name));
     if (name == NULL) {
         return TT_TOO_LARGE(err, "the load balancer status");
     }
     server.name = tt_str_c(name);
-    server.there = find_server(plan, server.name);
-    server.address = address_of(plan, view);
-    server.is_allowed = is_allowed(plan, view->ref.ns);
-    judge(plan, &server);
-    return keep_server(plan, &server, err);
+    server.actual = find_server(rec, server.name);
+    server.address = address_of(rec, view);
+    server.is_allowed = is_allowed(rec, view->ref.ns);
+    read_state(rec, &server);
+    return reconcile_server(rec, &server, err);
 }
 
-static int see_turn(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int count_slot_holder(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct balancer_plan *plan = ctx;
+    struct balancer_pass *rec = ctx;
     (void)err;
-    plan->mended += tt_str_eq(tt_view_str(view, "spec.loadBalancer"), plan->view.ref.name) &&
-                    tt_drift_has_turn(view, plan->pass->now_ms);
+    rec->repairing += tt_str_eq(tt_view_str(view, "spec.loadBalancer"), rec->view.ref.name) &&
+                    tt_drift_has_slot(view, rec->pass->now_ms);
     return TT_OK;
 }
 
-static int see_servers(struct balancer_plan *plan, struct tt_err *err)
+static int reconcile_servers(struct balancer_pass *rec, struct tt_err *err)
 {
     const struct tt_object_ref all = {.group = TT_STR(GROUP),
                                       .resource = TT_STR("loadbalancerbackends")};
-    const char *pair = tt_arena_printf(plan->pass->arena, "\"loadBalancer\":\"%.*s\"",
-                                       TT_STR_ARG(plan->view.ref.name));
+    const char *pair = tt_arena_printf(rec->pass->arena, "\"loadBalancer\":\"%.*s\"",
+                                       TT_STR_ARG(rec->view.ref.name));
     const struct tt_pass_search search = {
-        .prefix = &all, .needle = tt_str_c(pair), .each = see_server, .ctx = plan};
-    const struct tt_pass_search turns = {
-        .prefix = &all, .needle = TT_STR("\"repairTime\":"), .each = see_turn, .ctx = plan};
-    int r = pair != NULL ? tt_pass_search(plan->pass, &turns, err)
+        .prefix = &all, .needle = tt_str_c(pair), .each = visit_server, .ctx = rec};
+    const struct tt_pass_search holders = {
+        .prefix = &all, .needle = TT_STR("\"repairTime\":"), .each = count_slot_holder, .ctx = rec};
+    int r = pair != NULL ? tt_pass_search(rec->pass, &holders, err)
                          : TT_TOO_LARGE(err, "the load balancer status");
-    return r == TT_OK ? tt_pass_search(plan->pass, &search, err) : r;
+    return r == TT_OK ? tt_pass_search(rec->pass, &search, err) : r;
 }
 
 /* ---- effects ---- */
 
 /* Adds the target (HAProxy backend or AWS target group) to a request. */
-static bool address_request(const struct balancer_plan *plan, const char *name,
+static bool set_target(const struct balancer_pass *rec, const char *name,
                             yyjson_mut_val *request)
 {
-    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec"), *aws = yyjson_obj_get(spec, "aws");
-    yyjson_mut_doc *doc = plan->object.doc;
-    const char *chain = tt_arena_printf(plan->pass->arena, "%s targets", name);
+    yyjson_val *spec = yyjson_obj_get(rec->view.root, "spec"), *aws = yyjson_obj_get(spec, "aws");
+    yyjson_mut_doc *doc = rec->object.doc;
+    const char *chain = tt_arena_printf(rec->pass->arena, "%s targets", name);
     if (aws == NULL) {
         return tt_json_put(doc, request, TT_STR("server"),
                            yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "server"))) &&
@@ -428,181 +428,181 @@ static bool address_request(const struct balancer_plan *plan, const char *name,
                            tt_json_get_str(aws, "credentialsSecretRef.name"));
 }
 
-static bool is_aws(const struct balancer_plan *plan)
+static bool is_aws(const struct balancer_pass *rec)
 {
-    return tt_json_get(plan->view.root, "spec.aws") != NULL;
+    return tt_json_get(rec->view.root, "spec.aws") != NULL;
 }
 
 /* Returns the effect class. Watches run constantly, so they have their own class and cannot use up
  * the slots of writes. */
-static const char *class_of(const struct balancer_plan *plan, const char *name)
+static const char *class_of(const struct balancer_pass *rec, const char *name)
 {
     bool is_watch = strcmp(name, WATCH) == 0;
-    return is_aws(plan) ? (is_watch ? "aws-watch" : "aws")
+    return is_aws(rec) ? (is_watch ? "aws-watch" : "aws")
                         : (is_watch ? "haproxy-watch" : "haproxy");
 }
 
-static int begin(struct balancer_plan *plan, const char *name, uint32_t timeout_ms,
+static int begin(struct balancer_pass *rec, const char *name, uint32_t timeout_ms,
                  yyjson_mut_val *request, struct tt_err *err)
 {
     const struct tt_effect effect = {
-        .name = name, .class = class_of(plan, name), .request = request, .timeout_ms = timeout_ms};
-    if (request == NULL || !address_request(plan, name, request)) {
+        .name = name, .class = class_of(rec, name), .request = request, .timeout_ms = timeout_ms};
+    if (request == NULL || !set_target(rec, name, request)) {
         return TT_TOO_LARGE(err, "the load balancer status");
     }
-    return tt_effect_begin(plan->pass, &plan->view, &effect, err);
+    return tt_effect_begin(rec->pass, &rec->view, &effect, err);
 }
 
 /* Begins a write, unless the previous one is running or may still take effect. */
-static int write(struct balancer_plan *plan, struct tt_err *err)
+static int write(struct balancer_pass *rec, struct tt_err *err)
 {
-    bool is_refused = tt_json_get_str(plan->write.result, "complaint").len > 0;
-    uint64_t again_ms = plan->write.ended_ms + (is_refused     ? REFUSED_MS
-                                                : is_aws(plan) ? AWS_REPEAT_MS
+    bool is_rejected = tt_json_get_str(rec->write.result, "complaint").len > 0;
+    uint64_t again_ms = rec->write.ended_ms + (is_rejected     ? REJECTED_MS
+                                                : is_aws(rec) ? AWS_REPEAT_MS
                                                                : REPEAT_MS);
-    if (yyjson_mut_arr_size(plan->orders) == 0 || plan->write.state == TT_EFFECT_OPEN) {
+    if (yyjson_mut_arr_size(rec->commands) == 0 || rec->write.state == TT_EFFECT_OPEN) {
         return TT_OK;
     }
-    if (plan->write.state == TT_EFFECT_DONE && plan->seen_ms <= plan->write.ended_ms &&
-        left_ms(plan, again_ms) > 0) {
-        tt_pass_requeue_after(plan->pass, left_ms(plan, again_ms));
+    if (rec->write.state == TT_EFFECT_DONE && rec->observed_ms <= rec->write.ended_ms &&
+        left_ms(rec, again_ms) > 0) {
+        tt_pass_requeue_after(rec->pass, left_ms(rec, again_ms));
         return TT_OK;
     }
     yyjson_mut_val *request =
-        TT_JSON_BUILD(plan->object.doc, "{do: %, orders: %}", TT_IN("write"), TT_IN(plan->orders));
-    return begin(plan, WRITE, is_aws(plan) ? AWS_WRITE_MS : WRITE_MS, request, err);
+        TT_JSON_BUILD(rec->object.doc, "{do: %, orders: %}", TT_IN("write"), TT_IN(rec->commands));
+    return begin(rec, WRITE, is_aws(rec) ? AWS_WRITE_MS : WRITE_MS, request, err);
 }
 
 /* Returns the delay after a failed watch. A permanently unreachable HAProxy is probed every
  * RETRY_MS_MAX. */
-static uint64_t retry_ms(const struct balancer_plan *plan)
+static uint64_t retry_ms(const struct balancer_pass *rec)
 {
-    uint64_t since_ms, now = plan->pass->now_ms;
-    bool is_ready = tt_view_condition_true(&plan->view, "Ready", &since_ms);
-    uint64_t silent_ms = is_ready || since_ms > now ? 0 : (now - since_ms) / 4;
-    return silent_ms < RETRY_MS ? RETRY_MS : silent_ms < RETRY_MS_MAX ? silent_ms : RETRY_MS_MAX;
+    uint64_t since_ms, now = rec->pass->now_ms;
+    bool is_ready = tt_view_condition_true(&rec->view, "Ready", &since_ms);
+    uint64_t backoff_ms = is_ready || since_ms > now ? 0 : (now - since_ms) / 4;
+    return backoff_ms < RETRY_MS ? RETRY_MS : backoff_ms < RETRY_MS_MAX ? backoff_ms : RETRY_MS_MAX;
 }
 
 /* Restarts the watch when it has ended, with backoff after a failure. */
-static int watch(struct balancer_plan *plan, struct tt_err *err)
+static int watch(struct balancer_pass *rec, struct tt_err *err)
 {
-    uint64_t again_ms = plan->watch.code != TT_OK ? plan->watch.ended_ms + retry_ms(plan) : 0;
-    if (plan->watch.state == TT_EFFECT_OPEN) {
+    uint64_t again_ms = rec->watch.code != TT_OK ? rec->watch.ended_ms + retry_ms(rec) : 0;
+    if (rec->watch.state == TT_EFFECT_OPEN) {
         return TT_OK; /* its completion enqueues this key */
     }
-    if (plan->watch.state == TT_EFFECT_DONE && left_ms(plan, again_ms) > 0) {
-        tt_pass_requeue_after(plan->pass, left_ms(plan, again_ms));
+    if (rec->watch.state == TT_EFFECT_DONE && left_ms(rec, again_ms) > 0) {
+        tt_pass_requeue_after(rec->pass, left_ms(rec, again_ms));
         return TT_OK;
     }
     yyjson_mut_val *request =
-        TT_JSON_BUILD(plan->object.doc, "{do: %, seen: %?, seenMs: %}", TT_IN("watch"),
-                      TT_IN(plan->seen), TT_IN((int64_t)plan->seen_ms));
-    return begin(plan, WATCH, WATCH_MS, request, err);
+        TT_JSON_BUILD(rec->object.doc, "{do: %, seen: %?, seenMs: %}", TT_IN("watch"),
+                      TT_IN(rec->observed), TT_IN((int64_t)rec->observed_ms));
+    return begin(rec, WATCH, WATCH_MS, request, err);
 }
 
-static void read_watch(struct balancer_plan *plan)
+static void read_watch(struct balancer_pass *rec)
 {
-    const struct tt_effect_row *row = &plan->watch;
-    plan->seen_ms = (uint64_t)tt_json_get_i64(row->request, "seenMs", 0);
+    const struct tt_effect_row *row = &rec->watch;
+    rec->observed_ms = (uint64_t)tt_json_get_i64(row->request, "seenMs", 0);
     if (row->state == TT_EFFECT_DONE && row->code == TT_OK) {
-        plan->seen = row->result;
-        plan->seen_ms = row->ended_ms;
+        rec->observed = row->result;
+        rec->observed_ms = row->ended_ms;
     } else if (row->state == TT_EFFECT_OPEN) {
-        plan->seen = yyjson_obj_get(row->request, "seen");
+        rec->observed = yyjson_obj_get(row->request, "seen");
     }
 }
 
 /* ---- the balancer ---- */
 
-static struct tt_condition balancer_condition(const struct balancer_plan *plan)
+static struct tt_condition balancer_condition(const struct balancer_pass *rec)
 {
-    if (tt_view_is_deleting(&plan->view)) {
+    if (tt_view_is_deleting(&rec->view)) {
         return (struct tt_condition){
             "Ready", "False", "InUse",
             TT_STR("deletion is waiting for its LoadBalancerBackends: delete them")};
     }
-    if (plan->seen != NULL) {
+    if (rec->observed != NULL) {
         return (struct tt_condition){"Ready", "True", "Available", TT_STR("the load balancer is reachable")};
     }
-    if (plan->watch.state == TT_EFFECT_DONE) {
-        return (struct tt_condition){"Ready", "False", "Unreachable", plan->watch.message};
+    if (rec->watch.state == TT_EFFECT_DONE) {
+        return (struct tt_condition){"Ready", "False", "Unreachable", rec->watch.message};
     }
-    yyjson_val *known = tt_view_condition(&plan->view, "Ready"); /* a retry keeps the previous failure */
+    yyjson_val *known = tt_view_condition(&rec->view, "Ready"); /* a retry keeps the previous failure */
     return tt_str_eq_c(tt_json_get_str(known, "reason"), "Unreachable")
                ? (struct tt_condition){"Ready", "False", "Unreachable",
                                        tt_json_get_str(known, "message")}
                : (struct tt_condition){"Ready", "Unknown", "Pending", TT_STR("connecting to the load balancer")};
 }
 
-static int tell(struct balancer_plan *plan, struct tt_err *err)
+static int write_status(struct balancer_pass *rec, struct tt_err *err)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_mut_val *root = plan->object.root;
-    yyjson_val *servers = yyjson_obj_get(plan->seen, "servers"), *item;
-    const struct tt_condition ready = balancer_condition(plan);
+    yyjson_mut_doc *doc = rec->object.doc;
+    yyjson_mut_val *root = rec->object.root;
+    yyjson_val *servers = yyjson_obj_get(rec->observed, "servers"), *item;
+    const struct tt_condition ready = balancer_condition(rec);
     size_t i, count;
     int64_t up = 0;
     yyjson_arr_foreach(servers, i, count, item)
     {
         up += tt_str_eq_c(tt_json_get_str(item, "state"), "Up");
     }
-    bool ok = tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
+    bool ok = tt_pass_set_condition(rec->pass, &rec->view, &rec->object, &ready) &&
               tt_json_set(doc, root, "status.servers",
                           yyjson_mut_sint(doc, (int64_t)yyjson_arr_size(servers))) &&
               tt_json_set(doc, root, "status.up", yyjson_mut_sint(doc, up)) &&
               tt_json_set(doc, root, "status.observedGeneration",
-                          yyjson_mut_sint(doc, tt_view_i64(&plan->view, "metadata.generation", 0)));
-    struct tt_str address = tt_view_str(&plan->view, "spec.address");
-    if (ok && plan->seen != NULL && address.len > 0) {
+                          yyjson_mut_sint(doc, tt_view_i64(&rec->view, "metadata.generation", 0)));
+    struct tt_str address = tt_view_str(&rec->view, "spec.address");
+    if (ok && rec->observed != NULL && address.len > 0) {
         ok = tt_json_set_str(doc, root, "status.address", address);
     }
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+    return ok ? tt_pass_update_status(rec->pass, &rec->view, &rec->object, err)
               : TT_TOO_LARGE(err, "the load balancer status");
 }
 
-static int let_go(struct balancer_plan *plan, struct tt_err *err)
+static int finalize(struct balancer_pass *rec, struct tt_err *err)
 {
-    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
+    int r = tt_pass_remove_finalizer(rec->pass, &rec->view, &rec->object, FINALIZER, err);
     if (r == TT_OK) {
-        r = tt_effect_forget(plan->pass, &plan->view, WATCH, err);
+        r = tt_effect_remove(rec->pass, &rec->view, WATCH, err);
     }
-    return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, WRITE, err) : r;
+    return r == TT_OK ? tt_effect_remove(rec->pass, &rec->view, WRITE, err) : r;
 }
 
-static int plan_balancer(struct balancer_plan *plan, struct tt_err *err)
+static int sync_balancer(struct balancer_pass *rec, struct tt_err *err)
 {
-    bool is_going = tt_view_is_deleting(&plan->view);
-    read_watch(plan);
-    plan->orders = yyjson_mut_arr(plan->object.doc);
-    int r = see_servers(plan, err);
-    if (r == TT_OK && is_going && plan->attached == 0) {
-        return let_go(plan, err);
+    bool is_deleting = tt_view_is_deleting(&rec->view);
+    read_watch(rec);
+    rec->commands = yyjson_mut_arr(rec->object.doc);
+    int r = reconcile_servers(rec, err);
+    if (r == TT_OK && is_deleting && rec->attached == 0) {
+        return finalize(rec, err);
     }
     if (r == TT_OK) {
-        r = write(plan, err);
+        r = write(rec, err);
     }
     if (r == TT_OK) {
-        r = watch(plan, err);
+        r = watch(rec, err);
     }
-    return r == TT_OK ? tell(plan, err) : r;
+    return r == TT_OK ? write_status(rec, err) : r;
 }
 
 static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
                               const struct tt_view *view, struct tt_err *err)
 {
-    struct balancer_plan plan = {.pass = pass, .view = *view};
+    struct balancer_pass rec = {.pass = pass, .view = *view};
     (void)self; /* the controller has no state */
     if (view->item == NULL) {
-        return see_servers(&plan, err); /* backends may refer to it */
+        return reconcile_servers(&rec, err); /* backends may refer to it */
     }
-    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    int r = tt_pass_edit(pass, &rec.view, &rec.object, err);
     if (r == TT_OK) {
-        r = tt_effect_get(pass, &plan.view, WATCH, &plan.watch, err);
+        r = tt_effect_get(pass, &rec.view, WATCH, &rec.watch, err);
     }
     if (r == TT_OK) {
-        r = tt_effect_get(pass, &plan.view, WRITE, &plan.write, err);
+        r = tt_effect_get(pass, &rec.view, WRITE, &rec.write, err);
     }
-    return r == TT_OK ? plan_balancer(&plan, err) : r;
+    return r == TT_OK ? sync_balancer(&rec, err) : r;
 }
 
 static const struct tt_controller declaration = {

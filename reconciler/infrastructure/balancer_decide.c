@@ -2,44 +2,44 @@
 
 #include <stddef.h>
 
-static enum balancer_action decide_leaving(const struct balancer_situation *is)
+static enum balancer_action decide_removal(const struct balancer_state *state)
 {
-    if (!is->is_there || (is->is_busy && !is->is_late)) {
+    if (!state->exists || (state->is_busy && !state->is_drain_expired)) {
         return BALANCER_NOTHING;
     }
-    return is->is_late ? BALANCER_CUT : BALANCER_LEAVE;
+    return state->is_drain_expired ? BALANCER_FORCE_REMOVE : BALANCER_DRAIN;
 }
 
-enum tt_drift_action balancer_judge(const struct balancer_situation *is)
+enum tt_drift_action balancer_drift_action(const struct balancer_state *state)
 {
-    return tt_drift_decide(&(struct tt_drift_situation){
-        .differs = !is->is_leaving && (!is->is_there || is->is_changed || is->is_out),
-        .is_changed = !is->is_applied,
-        .policy = is->drift});
+    return tt_drift_decide(&(struct tt_drift_state){
+        .differs = !state->is_removing && (!state->exists || state->is_changed || state->is_disabled),
+        .is_changed = !state->is_applied,
+        .policy = state->drift});
 }
 
-enum balancer_action balancer_decide(const struct balancer_situation *is)
+enum balancer_action balancer_decide(const struct balancer_state *state)
 {
-    enum tt_drift_action action = balancer_judge(is);
-    if (is->is_leaving) {
-        return decide_leaving(is);
+    enum tt_drift_action action = balancer_drift_action(state);
+    if (state->is_removing) {
+        return decide_removal(state);
     }
-    if (action != TT_DRIFT_APPLY && action != TT_DRIFT_MEND) {
+    if (action != TT_DRIFT_ACTION_APPLY && action != TT_DRIFT_ACTION_REPAIR) {
         return BALANCER_NOTHING;
     }
-    if (!is->is_there) {
+    if (!state->exists) {
         return BALANCER_ADD;
     }
-    if (is->is_changed) {
+    if (state->is_changed) {
         return BALANCER_SET;
     }
-    return is->is_out ? BALANCER_ENTER : BALANCER_NOTHING;
+    return state->is_disabled ? BALANCER_ENABLE : BALANCER_NOTHING;
 }
 
-const char *balancer_order(enum balancer_action action)
+const char *balancer_command(enum balancer_action action)
 {
-    static const char *const orders[] = {
-        [BALANCER_ADD] = "add",     [BALANCER_SET] = "set", [BALANCER_ENTER] = "enter",
-        [BALANCER_LEAVE] = "leave", [BALANCER_CUT] = "cut", [BALANCER_NOTHING] = NULL};
-    return orders[action];
+    static const char *const commands[] = {
+        [BALANCER_ADD] = "add",     [BALANCER_SET] = "set", [BALANCER_ENABLE] = "enter",
+        [BALANCER_DRAIN] = "leave", [BALANCER_FORCE_REMOVE] = "cut", [BALANCER_NOTHING] = NULL};
+    return commands[action];
 }

@@ -1,21 +1,21 @@
 #include "reconciler/infrastructure/bucket_decide.h"
 
-enum bucket_action bucket_decide(const struct bucket_situation *is)
+enum bucket_action bucket_decide(const struct bucket_state *state)
 {
-    const struct tt_drift_situation drift = {
-        .differs = is->is_drifted, .is_changed = !is->is_applied, .policy = is->drift};
-    bool is_deleted = is->last == BUCKET_RUN_DELETE && is->has_succeeded;
-    if (is->is_going) {
-        if (is->is_retained || !is->is_owned || is_deleted) {
-            return BUCKET_LET_GO;
+    const struct tt_drift_state drift = {
+        .differs = state->is_drifted, .is_changed = !state->is_applied, .policy = state->drift};
+    bool is_deleted = state->last == BUCKET_RUN_DELETE && state->has_succeeded;
+    if (state->is_deleting) {
+        if (state->is_retained || !state->is_owned || is_deleted) {
+            return BUCKET_FINALIZE;
         }
-        return is->last == BUCKET_RUN_DELETE && is->is_recent ? BUCKET_TELL : BUCKET_DELETE;
+        return state->last == BUCKET_RUN_DELETE && state->is_recent ? BUCKET_REPORT : BUCKET_DELETE;
     }
-    if (is->last != BUCKET_RUN_APPLY || !is->is_recent) {
-        return is->is_applied ? BUCKET_LOOK : BUCKET_APPLY;
+    if (state->last != BUCKET_RUN_APPLY || !state->is_recent) {
+        return state->is_applied ? BUCKET_REFRESH : BUCKET_APPLY;
     }
-    if (tt_drift_decide(&drift) == TT_DRIFT_MEND) {
-        return BUCKET_MEND;
+    if (tt_drift_decide(&drift) == TT_DRIFT_ACTION_REPAIR) {
+        return BUCKET_REPAIR;
     }
-    return is->has_succeeded && is->is_absent && !is->is_owned ? BUCKET_CLAIM : BUCKET_TELL;
+    return state->has_succeeded && state->is_absent && !state->is_owned ? BUCKET_CLAIM : BUCKET_REPORT;
 }

@@ -14,8 +14,8 @@
 
 enum bucket_run { BUCKET_RUN_NONE, BUCKET_RUN_APPLY /* or a refresh */, BUCKET_RUN_DELETE };
 
-struct bucket_situation {
-    bool is_going;              /* the object is being deleted */
+struct bucket_state {
+    bool is_deleting;              /* the object is being deleted */
     bool is_retained;           /* the bucket outlives the object */
     bool is_owned;              /* created or adopted for this object, or about to be */
     enum bucket_run last;       /* the last run */
@@ -29,13 +29,13 @@ struct bucket_situation {
 
 enum bucket_action {
     BUCKET_APPLY,  /* read it and, if it is owned, update it */
-    BUCKET_LOOK,   /* read it without changing it */
-    BUCKET_MEND,   /* apply to repair drift */
+    BUCKET_REFRESH,   /* read it without changing it */
+    BUCKET_REPAIR,   /* apply to repair drift */
     BUCKET_CLAIM,  /* record ownership, then apply */
     BUCKET_DELETE,
-    BUCKET_TELL,   /* only write the status */
-    BUCKET_LET_GO, /* remove the finalizer */
+    BUCKET_REPORT,   /* only write the status */
+    BUCKET_FINALIZE, /* remove the finalizer */
 };
-enum bucket_action bucket_decide(const struct bucket_situation *is);
+enum bucket_action bucket_decide(const struct bucket_state *state);
 
 #endif

@@ -12,7 +12,7 @@ struct search {
 struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule)
 {
     const char *id = tt_arena_printf(pass->arena, "%.*s/%.*s", TT_STR_ARG(rule->ref.name),
-                                     TT_STR_ARG(tt_drift_wish(pass, rule, NULL)));
+                                     TT_STR_ARG(tt_drift_desired_hash(pass, rule, NULL)));
     return id != NULL ? tt_str_c(id) : TT_STR_NONE;
 }
 
@@ -23,18 +23,18 @@ int firewall_selector(struct tt_pass *pass, const struct tt_view *rule,
                                    ret_selector, err);
 }
 
-bool firewall_chooses(const struct tt_label_selector *selector, const struct tt_view *server)
+bool firewall_selects(const struct tt_label_selector *selector, const struct tt_view *server)
 {
     return tt_label_selector_imatch(selector, tt_json_get(server->root, "metadata.labels"));
 }
 
-static int see_rule(void *ctx, const struct tt_view *rule, struct tt_err *err)
+static int collect_rule(void *ctx, const struct tt_view *rule, struct tt_err *err)
 {
     struct search *search = ctx;
     yyjson_val *spec = yyjson_obj_get(rule->root, "spec");
     const struct tt_label_selector *selector = NULL;
     int r = firewall_selector(search->pass, rule, &selector, err);
-    if (r != TT_OK || tt_view_is_deleting(rule) || !firewall_chooses(selector, search->server)) {
+    if (r != TT_OK || tt_view_is_deleting(rule) || !firewall_selects(selector, search->server)) {
         return r;
     }
     search->list = search->list != NULL ? search->list : yyjson_mut_arr(search->doc);
@@ -47,14 +47,14 @@ static int see_rule(void *ctx, const struct tt_view *rule, struct tt_err *err)
                                                     : TT_TOO_LARGE(err, "the firewall rule set");
 }
 
-int firewall_of(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
+int firewall_desired_rules(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
                 yyjson_mut_val **ret_list, struct tt_err *err)
 {
     struct search search = {.pass = pass, .server = server, .doc = doc};
     const struct tt_object_ref rules = {.group = TT_STR("infra.tutti.dev"),
                                         .resource = TT_STR("firewallrules"),
                                         .ns = server->ref.ns};
-    int r = tt_pass_each(pass, &rules, see_rule, &search, err);
+    int r = tt_pass_each(pass, &rules, collect_rule, &search, err);
     *ret_list = search.list;
     return r;
 }
@@ -79,15 +79,15 @@ static yyjson_val *find(yyjson_val *list, struct tt_str id)
 }
 
 /* Comparing IDs is sufficient, because an ID contains the hash of its rule. */
-bool firewall_is_same(const struct firewall *is)
+bool firewall_is_applied(const struct firewall *fw)
 {
     size_t i, count;
     yyjson_mut_val *rule;
-    bool is_same = (is->applied != NULL) == (is->wanted != NULL) &&
-                   yyjson_arr_size(is->applied) == yyjson_mut_arr_size(is->wanted);
-    yyjson_mut_arr_foreach(is->wanted, i, count, rule)
+    bool is_same = (fw->applied != NULL) == (fw->desired != NULL) &&
+                   yyjson_arr_size(fw->applied) == yyjson_mut_arr_size(fw->desired);
+    yyjson_mut_arr_foreach(fw->desired, i, count, rule)
     {
-        is_same = is_same && find(is->applied, tt_json_mut_get_str(rule, "rule")) != NULL;
+        is_same = is_same && find(fw->applied, tt_json_mut_get_str(rule, "rule")) != NULL;
     }
     return is_same;
 }
@@ -108,11 +108,11 @@ static bool is_rule_same(yyjson_val *rule, yyjson_val *found)
 }
 
 /* Returns the rule's current drift policy, even if it was applied under another one. */
-static enum tt_drift_policy policy_of(const struct firewall *is, struct tt_str id)
+static enum tt_drift_policy policy_of(const struct firewall *fw, struct tt_str id)
 {
     size_t i, count;
     yyjson_mut_val *rule;
-    yyjson_mut_arr_foreach(is->wanted, i, count, rule)
+    yyjson_mut_arr_foreach(fw->desired, i, count, rule)
     {
         if (tt_str_eq(tt_json_mut_get_str(rule, "rule"), id)) {
             return tt_drift_policy_from(tt_json_mut_get_str(rule, "driftPolicy"));
@@ -121,26 +121,26 @@ static enum tt_drift_policy policy_of(const struct firewall *is, struct tt_str i
     return TT_DRIFT_REPAIR;
 }
 
-static bool add_wanted(yyjson_mut_val *wanted, yyjson_mut_doc *doc, yyjson_mut_val *list)
+static bool add_desired(yyjson_mut_val *desired, yyjson_mut_doc *doc, yyjson_mut_val *list)
 {
-    yyjson_mut_val *rule = tt_json_copy(doc, wanted);
+    yyjson_mut_val *rule = tt_json_copy(doc, desired);
     (void)tt_json_remove(rule, TT_STR("driftPolicy")); /* not relevant to the provider */
     return yyjson_mut_arr_append(list, rule);
 }
 
 /* Appends the desired rule or, if its drift is not to be repaired, its observed entries, of which
  * there may be none or several. */
-static bool tell_rule(const struct firewall *is, yyjson_mut_val *wanted, yyjson_mut_doc *doc,
+static bool add_provider_rule(const struct firewall *fw, yyjson_mut_val *desired, yyjson_mut_doc *doc,
                       yyjson_mut_val *list)
 {
-    struct tt_str id = tt_json_mut_get_str(wanted, "rule");
-    yyjson_val *applied = find(is->applied, id), *part;
-    bool stays = is->is_known && yyjson_is_arr(is->found) && applied != NULL &&
-                 policy_of(is, id) != TT_DRIFT_REPAIR &&
-                 !is_rule_same(applied, find(is->found, id));
+    struct tt_str id = tt_json_mut_get_str(desired, "rule");
+    yyjson_val *applied = find(fw->applied, id), *part;
+    bool keeps_drift = fw->is_known && yyjson_is_arr(fw->observed) && applied != NULL &&
+                 policy_of(fw, id) != TT_DRIFT_REPAIR &&
+                 !is_rule_same(applied, find(fw->observed, id));
     size_t i, count;
-    bool ok = stays || add_wanted(wanted, doc, list);
-    yyjson_arr_foreach(stays ? is->found : NULL, i, count, part)
+    bool ok = keeps_drift || add_desired(desired, doc, list);
+    yyjson_arr_foreach(keeps_drift ? fw->observed : NULL, i, count, part)
     {
         ok = ok && (!tt_str_eq(tt_json_get_str(part, "rule"), id) ||
                     yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, part)));
@@ -148,26 +148,26 @@ static bool tell_rule(const struct firewall *is, yyjson_mut_val *wanted, yyjson_
     return ok;
 }
 
-yyjson_mut_val *firewall_wish(const struct firewall *is, yyjson_mut_doc *doc)
+yyjson_mut_val *firewall_copy_desired(const struct firewall *fw, yyjson_mut_doc *doc)
 {
-    yyjson_mut_val *list = is->wanted != NULL ? yyjson_mut_arr(doc) : NULL, *rule;
+    yyjson_mut_val *list = fw->desired != NULL ? yyjson_mut_arr(doc) : NULL, *rule;
     size_t i, count;
     bool ok = true;
-    yyjson_mut_arr_foreach(is->wanted, i, count, rule)
+    yyjson_mut_arr_foreach(fw->desired, i, count, rule)
     {
-        ok = ok && add_wanted(rule, doc, list);
+        ok = ok && add_desired(rule, doc, list);
     }
     return ok ? list : NULL;
 }
 
-yyjson_mut_val *firewall_to_tell(const struct firewall *is, yyjson_mut_doc *doc)
+yyjson_mut_val *firewall_provider_rules(const struct firewall *fw, yyjson_mut_doc *doc)
 {
-    yyjson_mut_val *list = is->wanted != NULL ? yyjson_mut_arr(doc) : NULL, *rule;
+    yyjson_mut_val *list = fw->desired != NULL ? yyjson_mut_arr(doc) : NULL, *rule;
     size_t i, count;
     bool ok = true;
-    yyjson_mut_arr_foreach(is->wanted, i, count, rule)
+    yyjson_mut_arr_foreach(fw->desired, i, count, rule)
     {
-        ok = ok && tell_rule(is, rule, doc, list);
+        ok = ok && add_provider_rule(fw, rule, doc, list);
     }
     return ok ? list : NULL;
 }
@@ -184,51 +184,51 @@ static bool is_split(yyjson_val *list, struct tt_str id)
     return parts > 1;
 }
 
-static bool see_applied(struct tt_pass *pass, const struct firewall *is, yyjson_val *rule,
-                        yyjson_mut_doc *doc, struct firewall_state *ret)
+static bool compare_rule(struct tt_pass *pass, const struct firewall *fw, yyjson_val *rule,
+                        yyjson_mut_doc *doc, struct firewall_diff *ret)
 {
-    yyjson_val *id = yyjson_obj_get(rule, "rule"), *found = find(is->found, tt_json_str_of(id));
-    bool is_in_part = is_split(is->found, tt_json_str_of(id)), ok = true;
+    yyjson_val *id = yyjson_obj_get(rule, "rule"), *found = find(fw->observed, tt_json_str_of(id));
+    bool is_partial = is_split(fw->observed, tt_json_str_of(id)), ok = true;
     if (is_rule_same(rule, found)) {
-        return yyjson_mut_arr_append(ret->in_force, yyjson_val_mut_copy(doc, id));
+        return yyjson_mut_arr_append(ret->enforced, yyjson_val_mut_copy(doc, id));
     }
-    ret->is_mended |= policy_of(is, tt_json_str_of(id)) == TT_DRIFT_REPAIR;
+    ret->needs_repair |= policy_of(fw, tt_json_str_of(id)) == TT_DRIFT_REPAIR;
     for (size_t i = 0; ok && i < FIELDS; i++) {
-        yyjson_val *wanted = yyjson_obj_get(rule, fields[i]);
-        bool is_told = found != NULL && !is_in_part
+        yyjson_val *desired = yyjson_obj_get(rule, fields[i]);
+        bool is_reported = found != NULL && !is_partial
                            ? !is_field_same(rule, found, fields[i])
                            : strcmp(fields[i], "ports") == 0; /* "ports" represents the whole rule */
         struct tt_str text =
-            is_in_part ? TT_STR("in part") : tt_drift_text(pass, yyjson_obj_get(found, fields[i]));
-        ok = !is_told ||
+            is_partial ? TT_STR("in part") : tt_drift_text(pass, yyjson_obj_get(found, fields[i]));
+        ok = !is_reported ||
              yyjson_mut_arr_append(
                  ret->drift,
                  TT_JSON_BUILD(doc, "{rule: %, field: %, desired: %?, actual: %?}", TT_IN(id),
-                               TT_IN(fields[i]), TT_IN(tt_drift_text(pass, wanted)), TT_IN(text)));
+                               TT_IN(fields[i]), TT_IN(tt_drift_text(pass, desired)), TT_IN(text)));
     }
     return ok;
 }
 
-bool firewall_see(struct tt_pass *pass, const struct firewall *is, struct tt_drift *own,
-                  struct firewall_state *ret)
+bool firewall_compare(struct tt_pass *pass, const struct firewall *fw, struct tt_drift *own,
+                  struct firewall_diff *ret)
 {
     yyjson_mut_doc *doc = own->doc;
     size_t i, count;
     yyjson_val *rule;
-    *ret = (struct firewall_state){.in_force = yyjson_mut_arr(doc), .drift = yyjson_mut_arr(doc)};
-    bool ok = ret->in_force != NULL && ret->drift != NULL;
-    bool is_closed = yyjson_is_arr(is->found);
-    if ((is->applied != NULL) != is_closed) {
+    *ret = (struct firewall_diff){.enforced = yyjson_mut_arr(doc), .drift = yyjson_mut_arr(doc)};
+    bool ok = ret->enforced != NULL && ret->drift != NULL;
+    bool is_closed = yyjson_is_arr(fw->observed);
+    if ((fw->applied != NULL) != is_closed) {
         ok = ok && tt_drift_add(own, TT_STR("firewall"), tt_str_c(is_closed ? "open" : "closed"),
                                 tt_str_c(is_closed ? "closed" : "open"));
     }
-    yyjson_arr_foreach(is->applied, i, count, rule)
+    yyjson_arr_foreach(fw->applied, i, count, rule)
     {
-        ok = ok && see_applied(pass, is, rule, doc, ret);
+        ok = ok && compare_rule(pass, fw, rule, doc, ret);
     }
-    yyjson_arr_foreach(is->found, i, count, rule)
+    yyjson_arr_foreach(fw->observed, i, count, rule)
     {
-        if (find(is->applied, tt_json_get_str(rule, "rule")) == NULL) {
+        if (find(fw->applied, tt_json_get_str(rule, "rule")) == NULL) {
             ok = ok && tt_drift_add(own, TT_STR("firewall"), TT_STR(""), tt_drift_text(pass, rule));
         }
     }

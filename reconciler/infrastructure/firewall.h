@@ -19,38 +19,38 @@ struct tt_str firewall_rule_id(struct tt_pass *pass, const struct tt_view *rule)
 int firewall_selector(struct tt_pass *pass, const struct tt_view *rule,
                       const struct tt_label_selector **ret_selector,
                       struct tt_err *err) TT_MUST_USE;
-bool firewall_chooses(const struct tt_label_selector *selector, const struct tt_view *server);
+bool firewall_selects(const struct tt_label_selector *selector, const struct tt_view *server);
 /* Lists the rules that select the Server, sorted by name, each as {rule, protocol, ports, from,
  * driftPolicy}. *ret_list is NULL if no rule selects it, which allows all traffic. */
-int firewall_of(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
+int firewall_desired_rules(struct tt_pass *pass, const struct tt_view *server, yyjson_mut_doc *doc,
                 yyjson_mut_val **ret_list, struct tt_err *err) TT_MUST_USE;
 
 /* The desired, applied and observed firewall of a Server, as lists in the format of
  * firewall_desired_rules. */
 struct firewall {
-    yyjson_mut_val *wanted;
+    yyjson_mut_val *desired;
     yyjson_val *applied;    /* desired rules at the last apply */
-    yyjson_val *found;      /* Observed rules; all traffic is allowed if this is not a list. A partly present rule may appear as several entries with the same ID. */
+    yyjson_val *observed;      /* Observed rules; all traffic is allowed if this is not a list. A partly present rule may appear as several entries with the same ID. */
     bool is_known;          /* the provider reports its firewall: observed is valid */
 };
 /* Reports whether the desired rules equal those of the last apply, even a failed one. */
-bool firewall_is_same(const struct firewall *is);
+bool firewall_is_applied(const struct firewall *fw);
 /* Copies the desired rules, to be recorded as applied. Omits drift policies, because the current
  * ones always apply. Returns NULL if fw->desired is NULL or the size limit is exceeded. */
-yyjson_mut_val *firewall_wish(const struct firewall *is, yyjson_mut_doc *doc);
+yyjson_mut_val *firewall_copy_desired(const struct firewall *fw, yyjson_mut_doc *doc);
 /* Returns the rules to send to the provider: the desired ones, except that a drifted rule whose
  * policy is not Repair is sent as observed. Returns NULL if fw->desired is NULL (allow all traffic)
  * or the size limit is exceeded. */
-yyjson_mut_val *firewall_to_tell(const struct firewall *is, yyjson_mut_doc *doc);
+yyjson_mut_val *firewall_provider_rules(const struct firewall *fw, yyjson_mut_doc *doc);
 /* The result of comparing the applied rules with the observed ones. */
-struct firewall_state {
-    yyjson_mut_val *in_force; /* IDs of the enforced rules */
+struct firewall_diff {
+    yyjson_mut_val *enforced; /* IDs of the enforced rules */
     yyjson_mut_val *drift;    /* {rule, field, desired, actual} per difference */
-    bool is_mended;           /* a drifted rule has the policy Repair */
+    bool needs_repair;           /* a drifted rule has the policy Repair */
 };
 /* Compares the applied rules with the observed ones. Adds drift that belongs to no rule to `own`.
  * Returns false if the size limit is exceeded. */
-bool firewall_see(struct tt_pass *pass, const struct firewall *is, struct tt_drift *own,
-                  struct firewall_state *ret) TT_MUST_USE;
+bool firewall_compare(struct tt_pass *pass, const struct firewall *fw, struct tt_drift *own,
+                  struct firewall_diff *ret) TT_MUST_USE;
 
 #endif

@@ -15,14 +15,14 @@ struct rule {
     struct tt_view view;                      /* the FirewallRule */
     struct tt_str id;                         /* as listed in a Server's status */
     const struct tt_label_selector *selector; /* selects Servers; in the arena */
-    int64_t chosen;                           /* number of selected Servers */
-    int64_t in_force;                         /* selected Servers that enforce the rule */
-    int64_t changed;                          /* selected Servers on which it has drifted */
+    int64_t selected;                           /* number of selected Servers */
+    int64_t enforced;                         /* selected Servers that enforce the rule */
+    int64_t drifted;                          /* selected Servers on which it has drifted */
     struct tt_object object;                  /* mutable copy, for the status */
     struct tt_drift drift;                    /* differences on all selected Servers */
 };
 
-static int see_drift(struct rule *rule, const struct tt_view *server, struct tt_err *err)
+static int collect_drift(struct rule *rule, const struct tt_view *server, struct tt_err *err)
 {
     size_t i, count;
     bool is_changed = false, ok = true;
@@ -40,40 +40,40 @@ static int see_drift(struct rule *rule, const struct tt_view *server, struct tt_
                           tt_json_get_str(item, "actual"));
         is_changed = true;
     }
-    rule->changed += is_changed;
+    rule->drifted += is_changed;
     return ok ? TT_OK : TT_TOO_LARGE(err, "the firewall rule status");
 }
 
-static int see_server(void *ctx, const struct tt_view *server, struct tt_err *err)
+static int count_server(void *ctx, const struct tt_view *server, struct tt_err *err)
 {
     struct rule *rule = ctx;
     size_t i, count;
     yyjson_val *item;
-    if (!firewall_chooses(rule->selector, server)) {
+    if (!firewall_selects(rule->selector, server)) {
         return TT_OK;
     }
-    rule->chosen++;
+    rule->selected++;
     yyjson_arr_foreach(tt_json_get(server->root, "status.firewallRules"), i, count, item)
     {
-        rule->in_force += tt_str_eq(tt_json_str_of(item), rule->id);
+        rule->enforced += tt_str_eq(tt_json_str_of(item), rule->id);
     }
-    return see_drift(rule, server, err);
+    return collect_drift(rule, server, err);
 }
 
 /* Returns the Ready condition. A drifted rule counts as enforced if its policy is Ignore. */
-static struct tt_condition condition_of(const struct rule *rule)
+static struct tt_condition ready_condition(const struct rule *rule)
 {
     bool is_ignored = tt_drift_policy_of(rule->view.root) == TT_DRIFT_IGNORE;
-    bool is_done = rule->in_force + (is_ignored ? rule->changed : 0) == rule->chosen;
-    bool is_drifted = !is_done && rule->changed > 0;
+    bool is_done = rule->enforced + (is_ignored ? rule->drifted : 0) == rule->selected;
+    bool is_drifted = !is_done && rule->drifted > 0;
     const char *text =
-        rule->changed > 0
+        rule->drifted > 0
             ? tt_arena_printf(rule->pass->arena,
                               "drifted on %lld of %lld servers%s",
-                              (long long)rule->changed, (long long)rule->chosen,
+                              (long long)rule->drifted, (long long)rule->selected,
                               is_ignored ? " (ignored by spec.driftPolicy)" : "")
             : tt_arena_printf(rule->pass->arena, "enforced on %lld of %lld servers%s",
-                              (long long)rule->in_force, (long long)rule->chosen,
+                              (long long)rule->enforced, (long long)rule->selected,
                               is_done ? "" : "; a provider without firewall support never enforces it");
     return (struct tt_condition){"Ready", is_done ? "True" : "False",
                                  is_done      ? "Enforced"
@@ -82,22 +82,22 @@ static struct tt_condition condition_of(const struct rule *rule)
                                  text != NULL ? tt_str_c(text) : TT_STR("")};
 }
 
-static int tell(struct rule *rule, struct tt_err *err)
+static int update_status(struct rule *rule, struct tt_err *err)
 {
     struct tt_object *object = &rule->object;
-    const struct tt_condition ready = condition_of(rule);
+    const struct tt_condition ready = ready_condition(rule);
     int64_t generation = tt_view_i64(&rule->view, "metadata.generation", 0);
     bool ok = tt_pass_set_condition(rule->pass, &rule->view, object, &ready) &&
               tt_drift_write(rule->pass, &rule->view, object, &rule->drift) &&
               tt_json_set(object->doc, object->root, "status.servers",
-                          yyjson_mut_sint(object->doc, rule->chosen)) &&
+                          yyjson_mut_sint(object->doc, rule->selected)) &&
               tt_json_set(object->doc, object->root, "status.observedGeneration",
                           yyjson_mut_sint(object->doc, generation));
     return ok ? tt_pass_update(rule->pass, &rule->view, object, TT_PART_STATUS, err)
               : TT_TOO_LARGE(err, "the firewall rule status");
 }
 
-static int see_rule(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int reconcile_rule(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct tt_pass *pass = ctx;
     struct rule rule = {.pass = pass};
@@ -113,9 +113,9 @@ static int see_rule(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (r == TT_OK) {
         rule.drift.doc = rule.object.doc;
         rule.id = firewall_rule_id(pass, &rule.view);
-        r = tt_pass_each(pass, &servers, see_server, &rule, err);
+        r = tt_pass_each(pass, &servers, count_server, &rule, err);
     }
-    return r == TT_OK ? tell(&rule, err) : r;
+    return r == TT_OK ? update_status(&rule, err) : r;
 }
 
 static int reconcile_firewall(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
@@ -124,7 +124,7 @@ static int reconcile_firewall(struct tt_controller *self, struct tt_pass *pass, 
     const struct tt_object_ref rules = {
         .group = TT_STR(GROUP), .resource = TT_STR("firewallrules"), .ns = key};
     (void)self;
-    return tt_pass_each(pass, &rules, see_rule, pass, err);
+    return tt_pass_each(pass, &rules, reconcile_rule, pass, err);
 }
 
 static const struct tt_controller declaration = {

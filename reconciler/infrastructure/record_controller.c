@@ -24,46 +24,46 @@
 #include "reconciler/infrastructure/record_decide.h"
 
 enum {
-    LOOK_AGAIN_MS = 30000,
+    REFRESH_MS = 30000,
     RETRY_MS = 5000, /* initial backoff */
     TIMEOUT_MS = 10000,
     CONFLICTS_FREE = 2, /* retried without backoff, to detect wildcards */
-    UNANSWERED_MAX = 4, /* tracked writes of unknown outcome */
+    IN_DOUBT_MAX = 4, /* tracked writes of unknown outcome */
 };
 #define GROUP     "dns.tutti.dev"
 #define FINALIZER "dns.tutti.dev/records"
-#define LOOK      "look"
+#define REFRESH      "look"
 #define WRITE     "write"
 
-struct record_plan {
+struct record_pass {
     struct tt_pass *pass;       /* borrowed */
     struct tt_view view;
     struct tt_object object;    /* mutable copy, for status and finalizers */
-    struct tt_effect_row look;  /* latest refresh */
+    struct tt_effect_row refresh;  /* latest refresh */
     struct tt_effect_row write; /* latest write */
-    struct record_situation is; /* valid once there is a response */
+    struct record_state state; /* valid once there is a response */
     yyjson_val *applied;        /* last applied values; NULL if unknown */
     int64_t generation;
 };
 
-static bool says(const struct record_plan *plan, const char *field, const char *value)
+static bool field_equals(const struct record_pass *record, const char *field, const char *value)
 {
-    return tt_str_eq_c(tt_view_str(&plan->view, field), value);
+    return tt_str_eq_c(tt_view_str(&record->view, field), value);
 }
 
 /* ---- ownership ---- */
 
-static yyjson_val *seen(const struct record_plan *plan, const char *field)
+static yyjson_val *observed(const struct record_pass *record, const char *field)
 {
-    return yyjson_obj_get(plan->look.result, field);
+    return yyjson_obj_get(record->refresh.result, field);
 }
 
-static yyjson_val *asked(const struct record_plan *plan, const char *field)
+static yyjson_val *requested(const struct record_pass *record, const char *field)
 {
-    return yyjson_obj_get(plan->write.request, field);
+    return yyjson_obj_get(record->write.request, field);
 }
 
-static bool is_among(yyjson_val *value, yyjson_val *list)
+static bool is_in_list(yyjson_val *value, yyjson_val *list)
 {
     size_t i, count;
     yyjson_val *item;
@@ -77,62 +77,62 @@ static bool is_among(yyjson_val *value, yyjson_val *list)
 }
 
 /* Returns the spec's values in the server's canonical form. */
-static yyjson_val *wanted_values(const struct record_plan *plan)
+static yyjson_val *desired_values(const struct record_pass *record)
 {
-    yyjson_val *wanted = seen(plan, "wanted");
-    return wanted != NULL ? wanted : tt_json_get(plan->view.root, "spec.values");
+    yyjson_val *desired = observed(record, "wanted");
+    return desired != NULL ? desired : tt_json_get(record->view.root, "spec.values");
 }
 
-static bool was_removal(const struct record_plan *plan)
+static bool was_removal(const struct record_pass *record)
 {
-    return tt_str_starts(tt_json_str_of(asked(plan, "do")), TT_STR("remove"));
+    return tt_str_starts(tt_json_str_of(requested(record, "do")), TT_STR("remove"));
 }
 
 /* Returns the values of the latest write if its outcome is unknown and observing them would prove
  * that it succeeded; otherwise NULL. A failed repeat reveals nothing about a previous leader's
  * attempt. */
-static yyjson_val *values_in_doubt(const struct record_plan *plan)
+static yyjson_val *values_in_doubt(const struct record_pass *record)
 {
-    const struct tt_effect_row *write = &plan->write;
+    const struct tt_effect_row *write = &record->write;
     bool is_unknown = write->code == TT_ETIMEOUT || (write->code != TT_OK && write->is_repeated);
-    return is_unknown && !was_removal(plan) && !yyjson_is_true(asked(plan, "wasThere"))
-               ? asked(plan, "wanted")
+    return is_unknown && !was_removal(record) && !yyjson_is_true(requested(record, "wasThere"))
+               ? requested(record, "wanted")
                : NULL;
 }
 
 /* Derives state.is_owned and `applied` from the status, the latest write and the observed
  * values. */
-static void recall(struct record_plan *plan)
+static void load_ownership(struct record_pass *record)
 {
-    yyjson_val *values = seen(plan, "values");
-    plan->is.is_owned = yyjson_is_true(tt_json_get(plan->view.root, "status.owned"));
-    plan->applied = tt_json_get(plan->view.root, "status.appliedValues");
-    if (plan->write.state == TT_EFFECT_DONE && plan->write.code == TT_OK) {
-        plan->is.is_owned = !was_removal(plan);
-        if (tt_json_get_i64(plan->write.request, "generation", 0) >=
-            tt_view_i64(&plan->view, "status.appliedGeneration", 0)) {
-            plan->applied = asked(plan, "wanted");
+    yyjson_val *values = observed(record, "values");
+    record->state.is_owned = yyjson_is_true(tt_json_get(record->view.root, "status.owned"));
+    record->applied = tt_json_get(record->view.root, "status.appliedValues");
+    if (record->write.state == TT_EFFECT_DONE && record->write.code == TT_OK) {
+        record->state.is_owned = !was_removal(record);
+        if (tt_json_get_i64(record->write.request, "generation", 0) >=
+            tt_view_i64(&record->view, "status.appliedGeneration", 0)) {
+            record->applied = requested(record, "wanted");
         }
-    } else if (yyjson_equals(values, values_in_doubt(plan)) ||
-               is_among(values, asked(plan, "unanswered"))) {
-        plan->is.is_owned = true;
-        plan->applied = values;
+    } else if (yyjson_equals(values, values_in_doubt(record)) ||
+               is_in_list(values, requested(record, "unanswered"))) {
+        record->state.is_owned = true;
+        record->applied = values;
     }
 }
 
 /* Lists the values of earlier writes that may still take effect, newest first, for the next
  * write. */
-static yyjson_mut_val *unanswered(const struct record_plan *plan)
+static yyjson_mut_val *writes_in_doubt(const struct record_pass *record)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_mut_doc *doc = record->object.doc;
     yyjson_mut_val *list = yyjson_mut_arr(doc);
-    yyjson_val *newest = values_in_doubt(plan), *item;
-    yyjson_val *earlier = plan->write.code != TT_OK ? asked(plan, "unanswered") : NULL;
+    yyjson_val *newest = values_in_doubt(record), *item;
+    yyjson_val *earlier = record->write.code != TT_OK ? requested(record, "unanswered") : NULL;
     size_t i, count;
     bool ok = newest == NULL || yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, newest));
     yyjson_arr_foreach(earlier, i, count, item)
     {
-        if (yyjson_mut_arr_size(list) < UNANSWERED_MAX && !yyjson_equals(item, newest)) {
+        if (yyjson_mut_arr_size(list) < IN_DOUBT_MAX && !yyjson_equals(item, newest)) {
             ok = ok && yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, item));
         }
     }
@@ -142,55 +142,55 @@ static yyjson_mut_val *unanswered(const struct record_plan *plan)
 /* ---- status ---- */
 
 /* Sets the Ready condition, and records an Event if it changes. */
-static int tell(struct record_plan *plan, const char *status, const char *reason,
+static int set_ready(struct record_pass *record, const char *status, const char *reason,
                 struct tt_str message, struct tt_err *err)
 {
     const struct tt_condition ready = {
         .type = "Ready", .status = status, .reason = reason, .message = message};
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_mut_val *root = plan->object.root;
+    yyjson_mut_doc *doc = record->object.doc;
+    yyjson_mut_val *root = record->object.root;
     bool ok =
-        tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
-        tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, plan->generation));
+        tt_pass_set_condition(record->pass, &record->view, &record->object, &ready) &&
+        tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, record->generation));
     return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* Copies the observed values and TTL to the status. */
-static int set_seen(struct record_plan *plan, struct tt_err *err)
+static int set_observed(struct record_pass *record, struct tt_err *err)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_mut_val *values = yyjson_val_mut_copy(doc, seen(plan, "values"));
-    int64_t ttl = tt_json_get_i64(plan->look.result, "ttl", 0);
-    bool ok = values != NULL && tt_json_set(doc, plan->object.root, "status.values", values) &&
-              tt_json_set(doc, plan->object.root, "status.ttl", yyjson_mut_sint(doc, ttl));
+    yyjson_mut_doc *doc = record->object.doc;
+    yyjson_mut_val *values = yyjson_val_mut_copy(doc, observed(record, "values"));
+    int64_t ttl = tt_json_get_i64(record->refresh.result, "ttl", 0);
+    bool ok = values != NULL && tt_json_set(doc, record->object.root, "status.values", values) &&
+              tt_json_set(doc, record->object.root, "status.ttl", yyjson_mut_sint(doc, ttl));
     return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* Writes the status, including ownership. */
-static int save(struct record_plan *plan, struct tt_err *err)
+static int save(struct record_pass *record, struct tt_err *err)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_mut_val *root = plan->object.root;
-    bool ok = tt_json_set(doc, root, "status.owned", yyjson_mut_bool(doc, plan->is.is_owned)) &&
-              (plan->applied == NULL || tt_json_set(doc, root, "status.appliedValues",
-                                                    yyjson_val_mut_copy(doc, plan->applied)));
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+    yyjson_mut_doc *doc = record->object.doc;
+    yyjson_mut_val *root = record->object.root;
+    bool ok = tt_json_set(doc, root, "status.owned", yyjson_mut_bool(doc, record->state.is_owned)) &&
+              (record->applied == NULL || tt_json_set(doc, root, "status.appliedValues",
+                                                    yyjson_val_mut_copy(doc, record->applied)));
+    return ok ? tt_pass_update_status(record->pass, &record->view, &record->object, err)
               : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* ---- effects ---- */
 
-static yyjson_val *aws_of(const struct record_plan *plan)
+static yyjson_val *aws_of(const struct record_pass *record)
 {
-    return tt_json_get(plan->view.root, "spec.aws");
+    return tt_json_get(record->view.root, "spec.aws");
 }
 
 /* Adapts the request for the AWS effector if the zone is in Route 53. */
-static bool name_zone(const struct record_plan *plan, yyjson_mut_val *request, const char *what)
+static bool set_aws_zone(const struct record_pass *record, yyjson_mut_val *request, const char *verb)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_val *aws = aws_of(plan);
-    const char *chain = tt_arena_printf(plan->pass->arena, "%s records", what);
+    yyjson_mut_doc *doc = record->object.doc;
+    yyjson_val *aws = aws_of(record);
+    const char *chain = tt_arena_printf(record->pass->arena, "%s records", verb);
     return aws == NULL ||
            (chain != NULL && tt_json_set_str(doc, request, "do", tt_str_c(chain)) &&
             tt_json_set_str(doc, request, "region", TT_STR("us-east-1")) &&
@@ -200,342 +200,342 @@ static bool name_zone(const struct record_plan *plan, yyjson_mut_val *request, c
 }
 
 /* Builds the effector's request. `verb` selects a refresh, a write or a removal. */
-static yyjson_mut_val *request_of(const struct record_plan *plan, const char *what)
+static yyjson_mut_val *request_of(const struct record_pass *record, const char *verb)
 {
-    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
+    yyjson_val *spec = yyjson_obj_get(record->view.root, "spec");
     yyjson_mut_val *request =
-        TT_JSON_BUILD(plan->object.doc,
+        TT_JSON_BUILD(record->object.doc,
                       "{do: %, generation: %, server: %?, zone: %, name: %, type: %, ttl: %,"
                       " values: %, secret: {namespace: %, name: %?}}",
-                      TT_IN(what), TT_IN(plan->generation), TT_IN(yyjson_obj_get(spec, "server")),
+                      TT_IN(verb), TT_IN(record->generation), TT_IN(yyjson_obj_get(spec, "server")),
                       TT_IN(yyjson_obj_get(spec, "zone")), TT_IN(yyjson_obj_get(spec, "name")),
                       TT_IN(yyjson_obj_get(spec, "type")), TT_IN(yyjson_obj_get(spec, "ttl")),
-                      TT_IN(yyjson_obj_get(spec, "values")), TT_IN(plan->view.ref.ns),
-                      TT_IN(tt_view_str(&plan->view, "spec.tsigSecretRef.name")));
-    return request != NULL && name_zone(plan, request, what) ? request : NULL;
+                      TT_IN(yyjson_obj_get(spec, "values")), TT_IN(record->view.ref.ns),
+                      TT_IN(tt_view_str(&record->view, "spec.tsigSecretRef.name")));
+    return request != NULL && set_aws_zone(record, request, verb) ? request : NULL;
 }
 
-static int begin(struct record_plan *plan, const char *name, yyjson_mut_val *request,
+static int begin(struct record_pass *record, const char *name, yyjson_mut_val *request,
                  struct tt_err *err)
 {
     const struct tt_effect effect = {.name = name,
-                                     .class = aws_of(plan) != NULL ? "aws" : "dns",
+                                     .class = aws_of(record) != NULL ? "aws" : "dns",
                                      .request = request,
                                      .timeout_ms = TIMEOUT_MS};
-    return request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, err)
+    return request != NULL ? tt_effect_begin(record->pass, &record->view, &effect, err)
                            : TT_TOO_LARGE(err, "the record set status");
 }
 
 /* Starts a refresh. The pass relies on the object, so a write never applies an outdated spec. */
-static int look(struct record_plan *plan, struct tt_err *err)
+static int start_refresh(struct record_pass *record, struct tt_err *err)
 {
-    int r = begin(plan, LOOK, request_of(plan, "look"), err);
-    return r == TT_OK ? tt_pass_rely(plan->pass, &plan->view, err) : r;
+    int r = begin(record, REFRESH, request_of(record, "look"), err);
+    return r == TT_OK ? tt_pass_rely(record->pass, &record->view, err) : r;
 }
 
 /* Counts this generation's consecutive writes, up to the latest, whose precondition failed. The
  * engine does not count them, because their requests differ. */
-static int64_t conflict_count(const struct record_plan *plan)
+static int64_t conflict_count(const struct record_pass *record)
 {
-    yyjson_val *request = plan->write.request;
-    bool is_conflict = plan->write.code == TT_ECONFLICT &&
-                       tt_json_get_i64(request, "generation", -1) == plan->generation;
+    yyjson_val *request = record->write.request;
+    bool is_conflict = record->write.code == TT_ECONFLICT &&
+                       tt_json_get_i64(request, "generation", -1) == record->generation;
     return is_conflict ? tt_json_get_i64(request, "conflicts", 0) + 1 : 0;
 }
 
 /* Starts a write or removal. Records that the object does not own are never overwritten: the write
  * then requires that none exist. If such records already have the desired values (wasThere),
  * observing them later does not prove that the write succeeded. */
-static int write(struct record_plan *plan, const char *what, struct tt_err *err)
+static int write(struct record_pass *record, const char *verb, struct tt_err *err)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_mut_val *request = request_of(plan, what);
-    bool may_replace = plan->is.exists && (plan->is.is_owned || plan->is.may_adopt);
-    yyjson_val *rdata = may_replace ? seen(plan, "rdata") : NULL;
+    yyjson_mut_doc *doc = record->object.doc;
+    yyjson_mut_val *request = request_of(record, verb);
+    bool may_replace = record->state.exists && (record->state.is_owned || record->state.may_adopt);
+    yyjson_val *rdata = may_replace ? observed(record, "rdata") : NULL;
     yyjson_mut_val *expected =
         rdata != NULL ? yyjson_val_mut_copy(doc, rdata) : yyjson_mut_arr(doc);
-    bool was_there = !may_replace && yyjson_equals(wanted_values(plan), seen(plan, "values"));
+    bool was_there = !may_replace && yyjson_equals(desired_values(record), observed(record, "values"));
     if (request == NULL || !tt_json_set(doc, request, "expected", expected) ||
         !tt_json_set(doc, request, "wasThere", yyjson_mut_bool(doc, was_there)) ||
-        !tt_json_set(doc, request, "wanted", yyjson_val_mut_copy(doc, wanted_values(plan))) ||
-        !tt_json_set(doc, request, "unanswered", unanswered(plan)) ||
-        !tt_json_set(doc, request, "conflicts", yyjson_mut_sint(doc, conflict_count(plan)))) {
+        !tt_json_set(doc, request, "wanted", yyjson_val_mut_copy(doc, desired_values(record))) ||
+        !tt_json_set(doc, request, "unanswered", writes_in_doubt(record)) ||
+        !tt_json_set(doc, request, "conflicts", yyjson_mut_sint(doc, conflict_count(record)))) {
         return TT_TOO_LARGE(err, "the record set status");
     }
-    int r = begin(plan, WRITE, request, err);
+    int r = begin(record, WRITE, request, err);
     if (r == TT_OK) {
-        r = tt_effect_forget(plan->pass, &plan->view, LOOK, err);
+        r = tt_effect_remove(record->pass, &record->view, REFRESH, err);
     }
-    return r == TT_OK ? tt_pass_rely(plan->pass, &plan->view, err) : r;
+    return r == TT_OK ? tt_pass_rely(record->pass, &record->view, err) : r;
 }
 
 /* Returns how long a response remains valid. Timeouts back off, because an unresponsive server
  * occupies an effect slot for TIMEOUT_MS each time. */
-static uint64_t pause_ms(const struct record_plan *plan, const struct tt_effect_row *row)
+static uint64_t validity_ms(const struct record_pass *record, const struct tt_effect_row *row)
 {
-    if (row == &plan->write && row->code == TT_ECONFLICT) {
-        int64_t over = conflict_count(plan) - CONFLICTS_FREE;
+    if (row == &record->write && row->code == TT_ECONFLICT) {
+        int64_t over = conflict_count(record) - CONFLICTS_FREE;
         const struct tt_effect_row counted = {.failures = (uint32_t)(over - 1)};
-        return over > 0 ? tt_effect_pause_ms(&counted, RETRY_MS) : 0;
+        return over > 0 ? tt_effect_backoff_ms(&counted, RETRY_MS) : 0;
     }
-    return row->code == TT_ETIMEOUT ? tt_effect_pause_ms(row, RETRY_MS) : LOOK_AGAIN_MS;
+    return row->code == TT_ETIMEOUT ? tt_effect_backoff_ms(row, RETRY_MS) : REFRESH_MS;
 }
 
 /* Returns the response's remaining validity in milliseconds, or 0 if it is missing, expired or for
  * another generation. */
-static uint64_t left_ms(const struct record_plan *plan, const struct tt_effect_row *row)
+static uint64_t left_ms(const struct record_pass *record, const struct tt_effect_row *row)
 {
-    uint64_t now = plan->pass->now_ms;
-    uint64_t keep_ms = pause_ms(plan, row);
+    uint64_t now = record->pass->now_ms;
+    uint64_t keep_ms = validity_ms(record, row);
     bool fits = row->state == TT_EFFECT_DONE && now >= row->ended_ms &&
-                tt_json_get_i64(row->request, "generation", -1) == plan->generation;
+                tt_json_get_i64(row->request, "generation", -1) == record->generation;
     return fits && now - row->ended_ms < keep_ms ? keep_ms - (now - row->ended_ms) : 0;
 }
 
 /* ---- decisions ---- */
 
 /* Reports whether the server returned a wildcard's records rather than records of this name. */
-static bool is_wildcard(const struct record_plan *plan)
+static bool is_wildcard(const struct record_pass *record)
 {
-    return conflict_count(plan) > 0 && yyjson_equals(asked(plan, "expected"), seen(plan, "rdata"));
+    return conflict_count(record) > 0 && yyjson_equals(requested(record, "expected"), observed(record, "rdata"));
 }
 
-static void judge(struct record_plan *plan)
+static void evaluate(struct record_pass *record)
 {
-    yyjson_val *values = seen(plan, "values"), *value;
+    yyjson_val *values = observed(record, "values"), *value;
     size_t i, count;
-    plan->is = (struct record_situation){
-        .is_owned = plan->is.is_owned,
-        .exists = yyjson_arr_size(values) > 0 && !is_wildcard(plan),
-        .is_confirmed = conflict_count(plan) > 0 && yyjson_arr_size(asked(plan, "expected")) == 0,
-        .matches = yyjson_is_true(seen(plan, "matches")),
-        .is_changed = !tt_drift_is_applied(plan->pass, &plan->view, NULL),
-        .is_going = tt_view_is_deleting(&plan->view),
-        .may_adopt = yyjson_is_true(tt_json_get(plan->view.root, "spec.adopt")),
-        .keeps_records = says(plan, "spec.deletionPolicy", "Retain"),
-        .drift = tt_drift_policy_of(plan->view.root)};
-    yyjson_val *ours = plan->applied != NULL ? plan->applied : wanted_values(plan);
-    plan->is.is_intact = yyjson_equals(values, ours);
+    record->state = (struct record_state){
+        .is_owned = record->state.is_owned,
+        .exists = yyjson_arr_size(values) > 0 && !is_wildcard(record),
+        .is_confirmed = conflict_count(record) > 0 && yyjson_arr_size(requested(record, "expected")) == 0,
+        .matches = yyjson_is_true(observed(record, "matches")),
+        .is_changed = !tt_drift_is_applied(record->pass, &record->view, NULL),
+        .is_deleting = tt_view_is_deleting(&record->view),
+        .may_adopt = yyjson_is_true(tt_json_get(record->view.root, "spec.adopt")),
+        .keeps_records = field_equals(record, "spec.deletionPolicy", "Retain"),
+        .drift = tt_drift_policy_of(record->view.root)};
+    yyjson_val *ours = record->applied != NULL ? record->applied : desired_values(record);
+    record->state.is_intact = yyjson_equals(values, ours);
     yyjson_arr_foreach(values, i, count, value)
     {
-        plan->is.has_ours = plan->is.has_ours || is_among(value, ours);
+        record->state.has_applied = record->state.has_applied || is_in_list(value, ours);
     }
 }
 
 /* Removes the finalizer and the effect rows, so that the object is deleted. */
-static int let_go(struct record_plan *plan, struct tt_err *err)
+static int release(struct record_pass *record, struct tt_err *err)
 {
-    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
+    int r = tt_pass_remove_finalizer(record->pass, &record->view, &record->object, FINALIZER, err);
     if (r == TT_OK) {
-        r = tt_effect_forget(plan->pass, &plan->view, LOOK, err);
+        r = tt_effect_remove(record->pass, &record->view, REFRESH, err);
     }
-    return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, WRITE, err) : r;
+    return r == TT_OK ? tt_effect_remove(record->pass, &record->view, WRITE, err) : r;
 }
 
-static int in_place(struct record_plan *plan, struct tt_err *err)
+static int report_in_sync(struct record_pass *record, struct tt_err *err)
 {
-    plan->is.is_owned = plan->is.is_owned || (plan->is.exists && plan->is.may_adopt);
-    plan->applied = plan->is.matches ? seen(plan, "values") : plan->applied;
-    if (plan->is.matches && !tt_drift_note_applied(plan->pass, &plan->view, &plan->object, NULL)) {
+    record->state.is_owned = record->state.is_owned || (record->state.exists && record->state.may_adopt);
+    record->applied = record->state.matches ? observed(record, "values") : record->applied;
+    if (record->state.matches && !tt_drift_set_applied(record->pass, &record->view, &record->object, NULL)) {
         return TT_TOO_LARGE(err, "the record set status");
     }
-    struct tt_str how = plan->is.matches ? TT_STR("the records on the name server match the spec")
+    struct tt_str how = record->state.matches ? TT_STR("the records on the name server match the spec")
                                          : TT_STR("the records were changed on the server (ignored by spec.driftPolicy)");
-    int r = tell(plan, "True", "Synced", how, err);
-    return r == TT_OK ? save(plan, err) : r;
+    int r = set_ready(record, "True", "Synced", how, err);
+    return r == TT_OK ? save(record, err) : r;
 }
 
 /* Reports whether the server recently accepted a write but returns other records, or none. */
-static bool was_in_vain(const struct record_plan *plan)
+static bool was_ineffective(const struct record_pass *record)
 {
-    return !plan->is.matches && !plan->is.is_going && plan->write.code == TT_OK &&
-           left_ms(plan, &plan->write) > 0;
+    return !record->state.matches && !record->state.is_deleting && record->write.code == TT_OK &&
+           left_ms(record, &record->write) > 0;
 }
 
 /* Returns the backoff in milliseconds before the next write, after a timeout or repeated
  * conflicts. */
-static uint64_t write_waits_ms(const struct record_plan *plan)
+static uint64_t write_backoff_ms(const struct record_pass *record)
 {
-    bool is_open = plan->write.code == TT_ETIMEOUT || plan->write.code == TT_ECONFLICT;
-    return is_open ? left_ms(plan, &plan->write) : 0;
+    bool is_open = record->write.code == TT_ETIMEOUT || record->write.code == TT_ECONFLICT;
+    return is_open ? left_ms(record, &record->write) : 0;
 }
 
 /* Reports a rejection, a timeout or persistent conflicts in the status. */
-static int failed(struct record_plan *plan, const struct tt_effect_row *row, struct tt_err *err)
+static int report_failure(struct record_pass *record, const struct tt_effect_row *row, struct tt_err *err)
 {
     const char *reason = row->code == TT_ETIMEOUT    ? "Unreachable"
                          : row->code == TT_ECONFLICT ? "Conflict"
                                                      : "Refused";
-    const char *way_out = tt_view_is_deleting(&plan->view)
+    const char *remedy = tt_view_is_deleting(&record->view)
                               ? "; set spec.deletionPolicy: Retain to delete the object and keep its records"
                               : "";
     const char *message =
-        tt_arena_printf(plan->pass->arena, "%.*s%s", TT_STR_ARG(row->message), way_out);
-    int r = message != NULL ? tell(plan, "False", reason, tt_str_c(message), err)
+        tt_arena_printf(record->pass->arena, "%.*s%s", TT_STR_ARG(row->message), remedy);
+    int r = message != NULL ? set_ready(record, "False", reason, tt_str_c(message), err)
                             : TT_TOO_LARGE(err, "the record set status");
-    return r == TT_OK ? save(plan, err) : r;
+    return r == TT_OK ? save(record, err) : r;
 }
 
-static bool add_difference(const struct record_plan *plan, const char *field,
+static bool add_difference(const struct record_pass *record, const char *field,
                            struct tt_drift *drift)
 {
-    yyjson_val *wanted = yyjson_obj_get(tt_json_get(plan->view.root, "spec"), field);
-    yyjson_val *found = plan->is.exists ? yyjson_obj_get(plan->look.result, field) : NULL;
-    return tt_drift_add(drift, tt_str_c(field), tt_drift_text(plan->pass, wanted),
-                        tt_drift_text(plan->pass, found));
+    yyjson_val *desired = yyjson_obj_get(tt_json_get(record->view.root, "spec"), field);
+    yyjson_val *found = record->state.exists ? yyjson_obj_get(record->refresh.result, field) : NULL;
+    return tt_drift_add(drift, tt_str_c(field), tt_drift_text(record->pass, desired),
+                        tt_drift_text(record->pass, found));
 }
 
 /* Writes status.drift. Differences caused by a spec change or by deletion are not drift. */
-static bool tell_drift(struct record_plan *plan)
+static bool write_drift(struct record_pass *record)
 {
-    struct tt_drift drift = {.doc = plan->object.doc};
-    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
+    struct tt_drift drift = {.doc = record->object.doc};
+    yyjson_val *spec = yyjson_obj_get(record->view.root, "spec");
     bool is_drift =
-        plan->is.is_owned && !plan->is.is_changed && !plan->is.matches && !plan->is.is_going;
-    bool has_values = yyjson_equals(yyjson_obj_get(spec, "values"), seen(plan, "values"));
-    bool has_ttl = tt_json_get_i64(spec, "ttl", 0) == tt_json_get_i64(plan->look.result, "ttl", 0);
+        record->state.is_owned && !record->state.is_changed && !record->state.matches && !record->state.is_deleting;
+    bool has_values = yyjson_equals(yyjson_obj_get(spec, "values"), observed(record, "values"));
+    bool has_ttl = tt_json_get_i64(spec, "ttl", 0) == tt_json_get_i64(record->refresh.result, "ttl", 0);
     bool ok = true;
-    if (is_drift && plan->is.exists && !has_ttl) {
-        ok = add_difference(plan, "ttl", &drift);
+    if (is_drift && record->state.exists && !has_ttl) {
+        ok = add_difference(record, "ttl", &drift);
     }
     if (is_drift && (!has_values || drift.differences == NULL)) {
-        ok = ok && add_difference(plan, "values", &drift);
+        ok = ok && add_difference(record, "values", &drift);
     }
-    return ok && tt_drift_write(plan->pass, &plan->view, &plan->object, &drift);
+    return ok && tt_drift_write(record->pass, &record->view, &record->object, &drift);
 }
 
 /* Repairs drifted records, subject to the limit on concurrent repairs. */
-static int mend(struct record_plan *plan, struct tt_err *err)
+static int repair(struct record_pass *record, struct tt_err *err)
 {
     bool is_due = false;
-    int r = tt_drift_take_turn(plan->pass, &plan->view, &plan->object,
+    int r = tt_drift_acquire_slot(record->pass, &record->view, &record->object,
                                TT_STR("the records were changed on the server"), &is_due, err);
     if (r == TT_OK) {
-        r = is_due ? write(plan, "write", err)
-                   : tell(plan, "False", "Drifted",
-                          TT_STR("the records were changed on the server; " TT_DRIFT_WAITS), err);
+        r = is_due ? write(record, "write", err)
+                   : set_ready(record, "False", "Drifted",
+                          TT_STR("the records were changed on the server; " TT_DRIFT_QUEUED_MESSAGE), err);
     }
-    return r == TT_OK ? save(plan, err) : r;
+    return r == TT_OK ? save(record, err) : r;
 }
 
-static int carry_out(struct record_plan *plan, enum record_action action, struct tt_err *err)
+static int execute(struct record_pass *record, enum record_action action, struct tt_err *err)
 {
     int r = TT_OK;
     switch (action) {
-    case RECORD_IN_PLACE:
-        return in_place(plan, err);
+    case RECORD_IN_SYNC:
+        return report_in_sync(record, err);
     case RECORD_ABANDON:
-        tt_pass_event(plan->pass, &plan->view, TT_EVENT_WARNING, "RecordsOrphaned",
+        tt_pass_event(record->pass, &record->view, TT_EVENT_WARNING, "RecordsOrphaned",
                       "the records remain in the zone because they were changed externally");
-        return let_go(plan, err);
-    case RECORD_LET_GO:
-        return let_go(plan, err);
+        return release(record, err);
+    case RECORD_RELEASE:
+        return release(record, err);
     case RECORD_REMOVE:
     case RECORD_WRITE:
-        r = write(plan, action == RECORD_REMOVE ? "remove" : "write", err);
-        if (!plan->is.is_owned) {
+        r = write(record, action == RECORD_REMOVE ? "remove" : "write", err);
+        if (!record->state.is_owned) {
             return r; /* no ownership to save */
         }
         break;
-    case RECORD_MEND:
-        return mend(plan, err);
-    case RECORD_TELL:
-        r = tell(plan, "False", "Drifted", TT_STR("the records were changed on the server"), err);
+    case RECORD_REPAIR:
+        return repair(record, err);
+    case RECORD_REPORT:
+        r = set_ready(record, "False", "Drifted", TT_STR("the records were changed on the server"), err);
         break;
-    case RECORD_REFUSE:
-        r = tell(plan, "False", "NotOwned",
+    case RECORD_REJECT:
+        r = set_ready(record, "False", "NotOwned",
                  TT_STR("the zone has other records of this name and type: remove them, or adopt them with spec.adopt: true"),
                  err);
         break;
     }
-    return r == TT_OK ? save(plan, err) : r;
+    return r == TT_OK ? save(record, err) : r;
 }
 
-static int act(struct record_plan *plan, struct tt_err *err)
+static int act(struct record_pass *record, struct tt_err *err)
 {
-    enum record_action action = record_decide(&plan->is);
-    int r = set_seen(plan, err);
+    enum record_action action = record_decide(&record->state);
+    int r = set_observed(record, err);
     if (r != TT_OK) {
         return r;
     }
-    if (!tell_drift(plan)) {
+    if (!write_drift(record)) {
         return TT_TOO_LARGE(err, "the record set status");
     }
-    if (was_in_vain(plan)) {
-        r = tell(plan, "False", "NotApplied",
+    if (was_ineffective(record)) {
+        r = set_ready(record, "False", "NotApplied",
                  TT_STR("the name server accepts the records but does not return them: check for a CNAME or a delegation of that name"),
                  err);
-        return r == TT_OK ? save(plan, err) : r;
+        return r == TT_OK ? save(record, err) : r;
     }
-    bool is_write = action == RECORD_WRITE || action == RECORD_MEND || action == RECORD_REMOVE;
-    if (is_write && write_waits_ms(plan) > 0) {
-        return failed(plan, &plan->write, err);
+    bool is_write = action == RECORD_WRITE || action == RECORD_REPAIR || action == RECORD_REMOVE;
+    if (is_write && write_backoff_ms(record) > 0) {
+        return report_failure(record, &record->write, err);
     }
-    return carry_out(plan, action, err);
+    return execute(record, action, err);
 }
 
 /* ---- reconciling ---- */
 
 /* Reports whether a deleted object has no records to remove. Such an object must not wait for a
  * server that may no longer exist. */
-static bool may_go(const struct record_plan *plan)
+static bool can_release(const struct record_pass *record)
 {
-    bool has_written = plan->is.is_owned || values_in_doubt(plan) != NULL ||
-                       yyjson_arr_size(asked(plan, "unanswered")) > 0;
-    return tt_view_is_deleting(&plan->view) &&
-           (!has_written || says(plan, "spec.deletionPolicy", "Retain"));
+    bool has_written = record->state.is_owned || values_in_doubt(record) != NULL ||
+                       yyjson_arr_size(requested(record, "unanswered")) > 0;
+    return tt_view_is_deleting(&record->view) &&
+           (!has_written || field_equals(record, "spec.deletionPolicy", "Retain"));
 }
 
 /* Reconciles from the latest response: the last refresh, or a write that was rejected since. */
-static int plan_by_answer(struct record_plan *plan, struct tt_err *err)
+static int reconcile_response(struct record_pass *record, struct tt_err *err)
 {
-    const struct tt_effect_row *write = &plan->write;
-    bool is_refused = plan->look.state == TT_EFFECT_NONE && write->state == TT_EFFECT_DONE &&
+    const struct tt_effect_row *write = &record->write;
+    bool is_rejected = record->refresh.state == TT_EFFECT_NONE && write->state == TT_EFFECT_DONE &&
                       write->code != TT_OK && write->code != TT_ECONFLICT &&
                       write->code != TT_ETIMEOUT;
-    uint64_t left = left_ms(plan, is_refused ? write : &plan->look);
+    uint64_t left = left_ms(record, is_rejected ? write : &record->refresh);
     int r;
     if (left == 0) {
-        return look(plan, err);
+        return start_refresh(record, err);
     }
-    if (is_refused || plan->look.code != TT_OK) {
-        r = failed(plan, is_refused ? write : &plan->look, err);
+    if (is_rejected || record->refresh.code != TT_OK) {
+        r = report_failure(record, is_rejected ? write : &record->refresh, err);
     } else {
-        judge(plan);
-        r = act(plan, err);
-        uint64_t pause = write_waits_ms(plan);
-        left = pause > 0 && pause < left ? pause : left;
+        evaluate(record);
+        r = act(record, err);
+        uint64_t backoff = write_backoff_ms(record);
+        left = backoff > 0 && backoff < left ? backoff : left;
     }
-    tt_pass_requeue_after(plan->pass, left);
+    tt_pass_requeue_after(record->pass, left);
     return r;
 }
 
-static int plan_record_set(struct record_plan *plan, struct tt_err *err)
+static int reconcile_records(struct record_pass *record, struct tt_err *err)
 {
-    if (plan->look.state == TT_EFFECT_OPEN || plan->write.state == TT_EFFECT_OPEN) {
+    if (record->refresh.state == TT_EFFECT_OPEN || record->write.state == TT_EFFECT_OPEN) {
         return TT_OK; /* completion requeues this key */
     }
-    recall(plan);
-    if (may_go(plan)) {
-        return let_go(plan, err);
+    load_ownership(record);
+    if (can_release(record)) {
+        return release(record, err);
     }
-    return plan_by_answer(plan, err);
+    return reconcile_response(record, err);
 }
 
 static int reconcile_record_set(struct tt_controller *self, struct tt_pass *pass,
                                 const struct tt_view *view, struct tt_err *err)
 {
-    struct record_plan plan = {.pass = pass, .view = *view};
+    struct record_pass record = {.pass = pass, .view = *view};
     (void)self; /* the controller has no state */
-    plan.generation = tt_view_i64(&plan.view, "metadata.generation", 0);
-    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    record.generation = tt_view_i64(&record.view, "metadata.generation", 0);
+    int r = tt_pass_edit(pass, &record.view, &record.object, err);
     if (r == TT_OK) {
-        r = tt_effect_get(pass, &plan.view, LOOK, &plan.look, err);
+        r = tt_effect_get(pass, &record.view, REFRESH, &record.refresh, err);
     }
     if (r == TT_OK) {
-        r = tt_effect_get(pass, &plan.view, WRITE, &plan.write, err);
+        r = tt_effect_get(pass, &record.view, WRITE, &record.write, err);
     }
-    return r == TT_OK ? plan_record_set(&plan, err) : r;
+    return r == TT_OK ? reconcile_records(&record, err) : r;
 }
 
 static const struct tt_controller declaration = {
@@ -544,7 +544,7 @@ static const struct tt_controller declaration = {
     .resource = {.group = GROUP, .plural = "dnsrecordsets"},
     .reconcile_object = reconcile_record_set,
     .finalizer = FINALIZER,
-    .finalizer_awaits = {LOOK, WRITE},
+    .finalizer_awaits = {REFRESH, WRITE},
 };
 
 struct tt_controller *tt_record_controller_new(void)

@@ -2,35 +2,35 @@
 
 /* Externally added values are removed along with the applied ones only under the Repair policy,
  * which would have removed them anyway. */
-static enum record_action decide_going(const struct record_situation *is)
+static enum record_action decide_deletion(const struct record_state *state)
 {
-    if (!is->exists || !is->is_owned || is->keeps_records) {
-        return RECORD_LET_GO;
+    if (!state->exists || !state->is_owned || state->keeps_records) {
+        return RECORD_RELEASE;
     }
-    bool is_ours = is->is_intact || (is->has_ours && is->drift == TT_DRIFT_REPAIR);
+    bool is_ours = state->is_intact || (state->has_applied && state->drift == TT_DRIFT_REPAIR);
     return is_ours ? RECORD_REMOVE : RECORD_ABANDON;
 }
 
-static enum record_action decide_drift(const struct record_situation *is)
+static enum record_action decide_drift(const struct record_state *state)
 {
-    static const enum record_action actions[] = {[TT_DRIFT_NOTHING] = RECORD_IN_PLACE,
-                                                 [TT_DRIFT_APPLY] = RECORD_WRITE,
-                                                 [TT_DRIFT_MEND] = RECORD_MEND,
-                                                 [TT_DRIFT_TELL] = RECORD_TELL,
-                                                 [TT_DRIFT_LEAVE] = RECORD_IN_PLACE};
+    static const enum record_action actions[] = {[TT_DRIFT_ACTION_NONE] = RECORD_IN_SYNC,
+                                                 [TT_DRIFT_ACTION_APPLY] = RECORD_WRITE,
+                                                 [TT_DRIFT_ACTION_REPAIR] = RECORD_REPAIR,
+                                                 [TT_DRIFT_ACTION_REPORT] = RECORD_REPORT,
+                                                 [TT_DRIFT_ACTION_IGNORE] = RECORD_IN_SYNC};
     return actions[tt_drift_decide(
-        &(struct tt_drift_situation){.differs = !is->matches,
-                                     .is_changed = !is->is_owned || is->is_changed,
-                                     .policy = is->drift})];
+        &(struct tt_drift_state){.differs = !state->matches,
+                                     .is_changed = !state->is_owned || state->is_changed,
+                                     .policy = state->drift})];
 }
 
-enum record_action record_decide(const struct record_situation *is)
+enum record_action record_decide(const struct record_state *state)
 {
-    if (is->is_going) {
-        return decide_going(is);
+    if (state->is_deleting) {
+        return decide_deletion(state);
     }
-    if (is->exists && !is->is_owned && !is->may_adopt) {
-        return is->is_confirmed ? RECORD_REFUSE : RECORD_WRITE;
+    if (state->exists && !state->is_owned && !state->may_adopt) {
+        return state->is_confirmed ? RECORD_REJECT : RECORD_WRITE;
     }
-    return decide_drift(is);
+    return decide_drift(state);
 }

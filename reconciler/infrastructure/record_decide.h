@@ -9,30 +9,30 @@
 
 #include "reconciler/engine/drift.h"
 
-struct record_situation {
+struct record_state {
     bool is_owned;      /* the object owns the records, if any exist */
     bool exists;        /* the server returns records of this name and type */
     bool is_confirmed;  /* a write that expected none failed: not a wildcard */
     bool matches;       /* they equal the desired records */
     bool is_intact;     /* their values equal the last applied ones */
-    bool has_ours;      /* they include a last applied value */
+    bool has_applied;      /* they include a last applied value */
     bool is_changed;    /* the spec has changed since they last matched */
-    bool is_going;
+    bool is_deleting;
     bool may_adopt;     /* spec.adopt */
     bool keeps_records; /* spec.deletionPolicy is Retain */
     enum tt_drift_policy drift;
 };
 
 enum record_action {
-    RECORD_IN_PLACE, /* nothing to do */
+    RECORD_IN_SYNC, /* nothing to do */
     RECORD_WRITE,    /* write; if not owned, only if none exist */
-    RECORD_MEND,     /* write, to repair drift */
+    RECORD_REPAIR,     /* write, to repair drift */
     RECORD_REMOVE,
-    RECORD_TELL,     /* only report drift */
-    RECORD_REFUSE,   /* not owned, and spec.adopt is not set */
+    RECORD_REPORT,     /* only report drift */
+    RECORD_REJECT,   /* not owned, and spec.adopt is not set */
     RECORD_ABANDON,  /* release, leaving externally replaced records */
-    RECORD_LET_GO,   /* remove the finalizer */
+    RECORD_RELEASE,   /* remove the finalizer */
 };
-enum record_action record_decide(const struct record_situation *is);
+enum record_action record_decide(const struct record_state *state);
 
 #endif

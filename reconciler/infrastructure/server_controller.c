@@ -22,262 +22,262 @@
 #include "reconciler/infrastructure/server_decide.h"
 
 enum {
-    LOOK_AGAIN_MS = 30000,
+    REFRESH_MS = 30000,
     RETRY_MS = 10000,
     TIMEOUT_S = 600,         /* provisioning is slow */
-    LOOK_TIMEOUT_MS = 60000, /* short: a hung refresh hides the machine's state */
+    REFRESH_TIMEOUT_MS = 60000, /* short: a hung refresh hides the machine's state */
 };
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/server"
 #define RUN       "run"
-#define MADE      "status.provisioned"
+#define PROVISIONED      "status.provisioned"
 #define REFRESHES "refreshes"
 #define MACHINE   "machine" /* drift field of a machine that is not running */
 
-struct server_plan {
+struct server_pass {
     struct tt_pass *pass;       /* borrowed */
     struct tt_view view;
     struct tt_object object;    /* mutable copy, for status and finalizers */
     struct tt_effect_row run;   /* latest run */
-    struct server_situation is;
+    struct server_state state;
     struct firewall firewall;   /* desired, applied and observed rules */
-    struct firewall_state seen; /* valid if firewall.is_known */
+    struct firewall_diff rules; /* valid if firewall.is_known */
     struct tt_drift drift;      /* drift that belongs to no FirewallRule */
     struct tt_str down;         /* why the last refresh found it not running */
 };
 
-static bool note_made(struct server_plan *plan)
+static bool set_provisioned(struct server_pass *server)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    return tt_json_set(doc, plan->object.root, MADE, yyjson_mut_bool(doc, plan->is.may_exist));
+    yyjson_mut_doc *doc = server->object.doc;
+    return tt_json_set(doc, server->object.root, PROVISIONED, yyjson_mut_bool(doc, server->state.may_exist));
 }
 
 /* ---- effects ---- */
 
-static yyjson_val *aws_of(const struct server_plan *plan)
+static yyjson_val *aws_of(const struct server_pass *server)
 {
-    return tt_json_get(plan->view.root, "spec.aws");
+    return tt_json_get(server->view.root, "spec.aws");
 }
 
 /* Reports whether the provider takes the argument `refresh` instead of the deprecated `look`. The
  * result of a successful apply declares that, and each request passes it on to the next one. */
-static bool knows_refresh(const struct server_plan *plan)
+static bool knows_refresh(const struct server_pass *server)
 {
-    bool is_applied = plan->is.last == SERVER_RUN_APPLY && plan->is.has_succeeded;
+    bool is_applied = server->state.last == SERVER_RUN_APPLY && server->state.has_succeeded;
     return yyjson_is_true(
-        yyjson_obj_get(is_applied ? plan->run.result : plan->run.request, REFRESHES));
+        yyjson_obj_get(is_applied ? server->run.result : server->run.request, REFRESHES));
 }
 
 /* Builds the request for `verb`: apply, refresh or delete. The provider reads `input` on standard
  * input. A refresh receives the applied rules, not the current ones, and reports which of them
  * remain. */
-static yyjson_mut_val *request_of(const struct server_plan *plan, const char *what)
+static yyjson_mut_val *request_of(const struct server_pass *server, const char *verb)
 {
-    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec"), *aws = aws_of(plan);
-    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_val *spec = yyjson_obj_get(server->view.root, "spec"), *aws = aws_of(server);
+    yyjson_mut_doc *doc = server->object.doc;
     yyjson_mut_val *input = TT_JSON_BUILD(
         doc,
         "{uid: %, namespace: %, name: %, settings: %?, authorizedKeys: %?, aws: %?, machine: %?}",
-        TT_IN(tt_view_uid(&plan->view)), TT_IN(plan->view.ref.ns), TT_IN(plan->view.ref.name),
+        TT_IN(tt_view_uid(&server->view)), TT_IN(server->view.ref.ns), TT_IN(server->view.ref.name),
         TT_IN(yyjson_obj_get(spec, "settings")), TT_IN(yyjson_obj_get(spec, "authorizedKeys")),
-        TT_IN(aws), TT_IN(tt_view_str(&plan->view, "status.machine")));
-    bool is_look = strcmp(what, "look") == 0;
-    bool has_rules = is_look ? plan->firewall.applied != NULL : plan->firewall.wanted != NULL;
+        TT_IN(aws), TT_IN(tt_view_str(&server->view, "status.machine")));
+    bool is_refresh = strcmp(verb, "look") == 0;
+    bool has_rules = is_refresh ? server->firewall.applied != NULL : server->firewall.desired != NULL;
     if (input != NULL && has_rules &&
         !tt_json_set(doc, input, "firewall",
-                     is_look ? yyjson_val_mut_copy(doc, plan->firewall.applied)
-                             : firewall_to_tell(&plan->firewall, doc))) {
+                     is_refresh ? yyjson_val_mut_copy(doc, server->firewall.applied)
+                             : firewall_provider_rules(&server->firewall, doc))) {
         return NULL;
     }
     if (aws == NULL) {
         yyjson_mut_val *request =
             TT_JSON_BUILD(doc, "{program: %, do: %, input: %}",
-                          TT_IN(yyjson_obj_get(spec, "provider")), TT_IN(what), TT_IN(input));
-        bool ok = !knows_refresh(plan) || yyjson_mut_obj_add_true(doc, request, REFRESHES);
+                          TT_IN(yyjson_obj_get(spec, "provider")), TT_IN(verb), TT_IN(input));
+        bool ok = !knows_refresh(server) || yyjson_mut_obj_add_true(doc, request, REFRESHES);
         return ok ? request : NULL;
     }
-    const char *order = tt_arena_printf(plan->pass->arena, "%s server", what);
+    const char *order = tt_arena_printf(server->pass->arena, "%s server", verb);
     return TT_JSON_BUILD(doc, "{do: %, region: %, secret: {namespace: %, name: %}, input: %}",
                          TT_IN(order), TT_IN(yyjson_obj_get(aws, "region")),
-                         TT_IN(plan->view.ref.ns),
+                         TT_IN(server->view.ref.ns),
                          TT_IN(tt_json_get(aws, "credentialsSecretRef.name")), TT_IN(input));
 }
 
 /* Records in the request, outside the provider's input, which rules this run applies. A refresh
  * carries the applied rules forward. */
-static bool note_firewall(const struct server_plan *plan, yyjson_mut_val *request, bool is_look)
+static bool record_firewall(const struct server_pass *server, yyjson_mut_val *request, bool is_refresh)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_mut_val *wish = is_look ? yyjson_val_mut_copy(doc, plan->firewall.applied)
-                                   : firewall_wish(&plan->firewall, doc);
-    bool has_none = (is_look ? plan->firewall.applied == NULL : plan->firewall.wanted == NULL);
-    return has_none || tt_json_put(doc, request, TT_STR("firewall"), wish);
+    yyjson_mut_doc *doc = server->object.doc;
+    yyjson_mut_val *applied = is_refresh ? yyjson_val_mut_copy(doc, server->firewall.applied)
+                                   : firewall_copy_desired(&server->firewall, doc);
+    bool has_none = (is_refresh ? server->firewall.applied == NULL : server->firewall.desired == NULL);
+    return has_none || tt_json_put(doc, request, TT_STR("firewall"), applied);
 }
 
-static uint32_t timeout_ms(const struct server_plan *plan, bool is_look)
+static uint32_t timeout_ms(const struct server_pass *server, bool is_refresh)
 {
-    uint32_t all_ms = (uint32_t)tt_view_i64(&plan->view, "spec.timeoutSeconds", TIMEOUT_S) * 1000;
-    return is_look && all_ms > LOOK_TIMEOUT_MS ? LOOK_TIMEOUT_MS : all_ms;
+    uint32_t all_ms = (uint32_t)tt_view_i64(&server->view, "spec.timeoutSeconds", TIMEOUT_S) * 1000;
+    return is_refresh && all_ms > REFRESH_TIMEOUT_MS ? REFRESH_TIMEOUT_MS : all_ms;
 }
 
 /* Starts a run, replacing the previous effect row; the status preserves whether a machine may
  * exist. The pass relies on the object, so no machine is created for a Server that is deleted
  * concurrently. */
-static int run(struct server_plan *plan, const char *what, struct tt_err *err)
+static int run(struct server_pass *server, const char *verb, struct tt_err *err)
 {
-    bool is_look = strcmp(what, "look") == 0;
-    yyjson_mut_val *request = request_of(plan, what);
-    if (request == NULL || !note_made(plan) || !note_firewall(plan, request, is_look)) {
+    bool is_refresh = strcmp(verb, "look") == 0;
+    yyjson_mut_val *request = request_of(server, verb);
+    if (request == NULL || !set_provisioned(server) || !record_firewall(server, request, is_refresh)) {
         return TT_TOO_LARGE(err, "the server status");
     }
     const struct tt_effect effect = {.name = RUN,
-                                     .class = aws_of(plan) != NULL ? "aws" : "program",
+                                     .class = aws_of(server) != NULL ? "aws" : "program",
                                      .request = request,
-                                     .timeout_ms = timeout_ms(plan, is_look)};
-    int r = tt_effect_begin(plan->pass, &plan->view, &effect, err);
-    return r == TT_OK ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err) : r;
+                                     .timeout_ms = timeout_ms(server, is_refresh)};
+    int r = tt_effect_begin(server->pass, &server->view, &effect, err);
+    return r == TT_OK ? tt_pass_update_status(server->pass, &server->view, &server->object, err) : r;
 }
 
 /* ---- observed state ---- */
 
 /* Returns the milliseconds until the latest run becomes stale. */
-static uint64_t left_ms(const struct server_plan *plan)
+static uint64_t left_ms(const struct server_pass *server)
 {
-    uint64_t now = plan->pass->now_ms;
+    uint64_t now = server->pass->now_ms;
     uint64_t keep_ms =
-        plan->run.code == TT_OK ? LOOK_AGAIN_MS : tt_effect_pause_ms(&plan->run, RETRY_MS);
-    uint64_t age_ms = now >= plan->run.ended_ms ? now - plan->run.ended_ms : keep_ms;
-    return plan->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
+        server->run.code == TT_OK ? REFRESH_MS : tt_effect_backoff_ms(&server->run, RETRY_MS);
+    uint64_t age_ms = now >= server->run.ended_ms ? now - server->run.ended_ms : keep_ms;
+    return server->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
 
-static enum server_run last_run(const struct server_plan *plan)
+static enum server_run last_run(const struct server_pass *server)
 {
-    struct tt_str what = tt_json_get_str(plan->run.request, "do");
-    return plan->run.state == TT_EFFECT_NONE       ? SERVER_RUN_NONE
-           : tt_str_starts(what, TT_STR("delete")) ? SERVER_RUN_DELETE
-           : tt_str_starts(what, TT_STR("look"))   ? SERVER_RUN_LOOK
+    struct tt_str verb = tt_json_get_str(server->run.request, "do");
+    return server->run.state == TT_EFFECT_NONE       ? SERVER_RUN_NONE
+           : tt_str_starts(verb, TT_STR("delete")) ? SERVER_RUN_DELETE
+           : tt_str_starts(verb, TT_STR("look"))   ? SERVER_RUN_REFRESH
                                                    : SERVER_RUN_APPLY;
 }
 
 /* Loads the observed rules: the result of a refresh, or the input of an apply. */
-static void read_firewall(struct server_plan *plan)
+static void read_firewall(struct server_pass *server)
 {
-    yyjson_val *said = yyjson_obj_get(plan->run.result, "firewall");
-    bool is_look = plan->is.last == SERVER_RUN_LOOK;
-    plan->firewall.applied = yyjson_obj_get(plan->run.request, "firewall");
-    plan->firewall.found = is_look ? said : tt_json_get(plan->run.request, "input.firewall");
-    plan->firewall.is_known =
-        plan->is.has_succeeded && (is_look ? said != NULL : yyjson_is_true(said));
+    yyjson_val *reported = yyjson_obj_get(server->run.result, "firewall");
+    bool is_refresh = server->state.last == SERVER_RUN_REFRESH;
+    server->firewall.applied = yyjson_obj_get(server->run.request, "firewall");
+    server->firewall.observed = is_refresh ? reported : tt_json_get(server->run.request, "input.firewall");
+    server->firewall.is_known =
+        server->state.has_succeeded && (is_refresh ? reported != NULL : yyjson_is_true(reported));
 }
 
 /* Reports whether the machine was last known to be down, if the latest run failed and so observed
  * nothing. */
-static bool was_down(const struct server_plan *plan)
+static bool was_down(const struct server_pass *server)
 {
     yyjson_val *first =
-        yyjson_arr_get_first(tt_json_get(plan->view.root, "status.drift.differences"));
-    return !plan->is.has_succeeded && tt_str_eq_c(tt_json_get_str(first, "field"), MACHINE);
+        yyjson_arr_get_first(tt_json_get(server->view.root, "status.drift.differences"));
+    return !server->state.has_succeeded && tt_str_eq_c(tt_json_get_str(first, "field"), MACHINE);
 }
 
 /* Computes the drift. Returns false if the size limit is exceeded. */
-static bool judge_drift(struct server_plan *plan)
+static bool evaluate_drift(struct server_pass *server)
 {
-    struct server_situation *is = &plan->is;
+    struct server_state *state = &server->state;
     bool ok = true;
-    plan->drift = (struct tt_drift){.doc = plan->object.doc};
-    if (is->last == SERVER_RUN_LOOK && is->has_succeeded) {
-        plan->down = tt_json_get_str(plan->run.result, "down");
+    server->drift = (struct tt_drift){.doc = server->object.doc};
+    if (state->last == SERVER_RUN_REFRESH && state->has_succeeded) {
+        server->down = tt_json_get_str(server->run.result, "down");
     }
-    if (plan->down.len > 0) {
-        ok = tt_drift_add(&plan->drift, TT_STR(MACHINE), TT_STR("runs"), plan->down);
+    if (server->down.len > 0) {
+        ok = tt_drift_add(&server->drift, TT_STR(MACHINE), TT_STR("runs"), server->down);
     }
-    if (ok && plan->firewall.is_known) {
-        ok = firewall_see(plan->pass, &plan->firewall, &plan->drift, &plan->seen);
+    if (ok && server->firewall.is_known) {
+        ok = firewall_compare(server->pass, &server->firewall, &server->drift, &server->rules);
     }
-    is->drift = tt_drift_policy_of(plan->view.root);
-    is->is_down = plan->down.len > 0 || was_down(plan);
-    is->is_mended =
-        plan->seen.is_mended || (plan->drift.differences != NULL && is->drift == TT_DRIFT_REPAIR);
+    state->drift = tt_drift_policy_of(server->view.root);
+    state->is_down = server->down.len > 0 || was_down(server);
+    state->needs_repair =
+        server->rules.needs_repair || (server->drift.differences != NULL && state->drift == TT_DRIFT_REPAIR);
     return ok;
 }
 
-static bool judge(struct server_plan *plan)
+static bool evaluate(struct server_pass *server)
 {
-    bool has_run = plan->run.state == TT_EFFECT_DONE &&
-                   (plan->run.code == TT_OK || plan->run.code == TT_ETIMEOUT);
-    plan->is = (struct server_situation){
-        .is_going = tt_view_is_deleting(&plan->view),
-        .may_exist = has_run || yyjson_is_true(tt_json_get(plan->view.root, MADE)),
-        .last = last_run(plan),
-        .has_succeeded = plan->run.state == TT_EFFECT_DONE && plan->run.code == TT_OK,
-        .is_recent = left_ms(plan) > 0};
-    read_firewall(plan);
-    bool ok = judge_drift(plan);
-    plan->is.is_same = firewall_is_same(&plan->firewall);
-    plan->is.can_look = plan->is.last == SERVER_RUN_LOOK || plan->is.is_down ||
-                        yyjson_is_true(yyjson_obj_get(plan->run.result, REFRESHES)) ||
-                        yyjson_is_true(yyjson_obj_get(plan->run.result, "looks"));
+    bool has_run = server->run.state == TT_EFFECT_DONE &&
+                   (server->run.code == TT_OK || server->run.code == TT_ETIMEOUT);
+    server->state = (struct server_state){
+        .is_deleting = tt_view_is_deleting(&server->view),
+        .may_exist = has_run || yyjson_is_true(tt_json_get(server->view.root, PROVISIONED)),
+        .last = last_run(server),
+        .has_succeeded = server->run.state == TT_EFFECT_DONE && server->run.code == TT_OK,
+        .is_recent = left_ms(server) > 0};
+    read_firewall(server);
+    bool ok = evaluate_drift(server);
+    server->state.is_applied = firewall_is_applied(&server->firewall);
+    server->state.can_refresh = server->state.last == SERVER_RUN_REFRESH || server->state.is_down ||
+                        yyjson_is_true(yyjson_obj_get(server->run.result, REFRESHES)) ||
+                        yyjson_is_true(yyjson_obj_get(server->run.result, "looks"));
     return ok;
 }
 
 /* ---- actions and status ---- */
 
 /* Records, once, that the provider created or recreated the machine. */
-static bool tell_made(struct server_plan *plan, struct tt_str address)
+static bool report_created(struct server_pass *server, struct tt_str address)
 {
     char text[TT_TIME_TEXT_SIZE];
-    struct tt_str when = tt_str(text, tt_time_format(plan->run.ended_ms, text));
-    if (!yyjson_is_true(tt_json_get(plan->run.result, "created")) ||
-        tt_str_eq(when, tt_view_str(&plan->view, "status.provisionTime"))) {
+    struct tt_str when = tt_str(text, tt_time_format(server->run.ended_ms, text));
+    if (!yyjson_is_true(tt_json_get(server->run.result, "created")) ||
+        tt_str_eq(when, tt_view_str(&server->view, "status.provisionTime"))) {
         return true;
     }
-    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Created", "created a machine at %.*s",
+    tt_pass_event(server->pass, &server->view, TT_EVENT_NORMAL, "Created", "created a machine at %.*s",
                   TT_STR_ARG(address));
-    return tt_json_set_str(plan->object.doc, plan->object.root, "status.provisionTime", when);
+    return tt_json_set_str(server->object.doc, server->object.root, "status.provisionTime", when);
 }
 
-static bool tell_machine(struct server_plan *plan)
+static bool set_machine(struct server_pass *server)
 {
-    struct tt_str machine = tt_json_get_str(plan->run.result, "machine");
+    struct tt_str machine = tt_json_get_str(server->run.result, "machine");
     return machine.len == 0 ||
-           tt_json_set_str(plan->object.doc, plan->object.root, "status.machine", machine);
+           tt_json_set_str(server->object.doc, server->object.root, "status.machine", machine);
 }
 
-static bool tell_host_keys(struct server_plan *plan)
+static bool set_host_keys(struct server_pass *server)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_val *keys = yyjson_obj_get(plan->run.result, "hostKeys");
+    yyjson_mut_doc *doc = server->object.doc;
+    yyjson_val *keys = yyjson_obj_get(server->run.result, "hostKeys");
     return !yyjson_is_arr(keys) ||
-           tt_json_set(doc, plan->object.root, "status.hostKeys", yyjson_val_mut_copy(doc, keys));
+           tt_json_set(doc, server->object.root, "status.hostKeys", yyjson_val_mut_copy(doc, keys));
 }
 
 /* Sets a list in the status, or removes the field if the list is empty. */
-static bool tell_list(struct server_plan *plan, const char *where, yyjson_mut_val *list)
+static bool set_list(struct server_pass *server, const char *where, yyjson_mut_val *list)
 {
     if (yyjson_mut_arr_size(list) == 0) {
-        (void)tt_json_remove_path(plan->object.root, where); /* may be absent */
+        (void)tt_json_remove_path(server->object.root, where); /* may be absent */
         return true;
     }
-    return tt_json_set(plan->object.doc, plan->object.root, where, list);
+    return tt_json_set(server->object.doc, server->object.root, where, list);
 }
 
 /* Writes which rules the provider enforces and which have drifted. */
-static bool tell_firewall(struct server_plan *plan)
+static bool set_firewall(struct server_pass *server)
 {
-    return tell_list(plan, "status.firewallRules", plan->seen.in_force) &&
-           tell_list(plan, "status.firewallDrift", plan->seen.drift);
+    return set_list(server, "status.firewallRules", server->rules.enforced) &&
+           set_list(server, "status.firewallDrift", server->rules.drift);
 }
 
-static bool tell_drift(struct server_plan *plan)
+static bool set_drift(struct server_pass *server)
 {
-    return tell_firewall(plan) &&
-           tt_drift_write(plan->pass, &plan->view, &plan->object, &plan->drift);
+    return set_firewall(server) &&
+           tt_drift_write(server->pass, &server->view, &server->object, &server->drift);
 }
 
-static struct tt_condition running(const struct server_plan *plan)
+static struct tt_condition running_condition(const struct server_pass *server)
 {
-    bool is_drifted = plan->drift.differences != NULL && plan->is.drift == TT_DRIFT_REPORT;
-    if (!plan->is.can_look && plan->is.drift != TT_DRIFT_REPAIR) {
+    bool is_drifted = server->drift.differences != NULL && server->state.drift == TT_DRIFT_REPORT;
+    if (!server->state.can_refresh && server->state.drift != TT_DRIFT_REPAIR) {
         return (struct tt_condition){"Ready", "True", "Running",
                                      TT_STR("the provider reported the machine ready; it has no read-only refresh, so the machine is not checked again")};
     }
@@ -287,127 +287,127 @@ static struct tt_condition running(const struct server_plan *plan)
                                               TT_STR("the provider reports that the machine is ready")};
 }
 
-static bool tell_running(struct server_plan *plan)
+static bool report_running(struct server_pass *server)
 {
-    struct tt_str address = tt_json_get_str(plan->run.result, "address");
-    const struct tt_condition ready = running(plan);
-    return tell_made(plan, address) && tell_machine(plan) && tell_host_keys(plan) &&
-           tell_drift(plan) &&
-           tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready) &&
-           tt_json_set_str(plan->object.doc, plan->object.root, "status.address", address);
+    struct tt_str address = tt_json_get_str(server->run.result, "address");
+    const struct tt_condition ready = running_condition(server);
+    return report_created(server, address) && set_machine(server) && set_host_keys(server) &&
+           set_drift(server) &&
+           tt_pass_set_condition(server->pass, &server->view, &server->object, &ready) &&
+           tt_json_set_str(server->object.doc, server->object.root, "status.address", address);
 }
 
 /* Reports an externally terminated machine that is not repaired, or whose repair is queued. */
-static bool tell_down(struct server_plan *plan)
+static bool report_down(struct server_pass *server)
 {
-    char *message = tt_arena_printf(plan->pass->arena, "%.*s%s", TT_STR_ARG(plan->down),
-                                    plan->is.drift == TT_DRIFT_REPAIR ? "; " TT_DRIFT_WAITS
-                                    : plan->is.drift == TT_DRIFT_REPORT
+    char *message = tt_arena_printf(server->pass->arena, "%.*s%s", TT_STR_ARG(server->down),
+                                    server->state.drift == TT_DRIFT_REPAIR ? "; " TT_DRIFT_QUEUED_MESSAGE
+                                    : server->state.drift == TT_DRIFT_REPORT
                                         ? ", which was not requested through this Server"
                                         : " (ignored by spec.driftPolicy)");
     const struct tt_condition ready = {"Ready", "False",
-                                       plan->is.drift == TT_DRIFT_IGNORE ? "NotFound" : "Drifted",
+                                       server->state.drift == TT_DRIFT_IGNORE ? "NotFound" : "Drifted",
                                        tt_str_c(message)};
-    return message != NULL && tell_drift(plan) &&
-           tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
+    return message != NULL && set_drift(server) &&
+           tt_pass_set_condition(server->pass, &server->view, &server->object, &ready);
 }
 
 /* Reports a failed run. With Ready=Unknown, dependents assume that the machine is unchanged. */
-static bool tell_failure(struct server_plan *plan)
+static bool report_failure(struct server_pass *server)
 {
-    yyjson_val *known = tt_view_condition(&plan->view, "Ready");
+    yyjson_val *known = tt_view_condition(&server->view, "Ready");
     bool was_running = known != NULL && !tt_str_eq_c(tt_json_get_str(known, "status"), "False");
-    bool is_look = plan->is.last == SERVER_RUN_LOOK;
-    bool is_certain = yyjson_is_obj(plan->run.result) && !plan->run.is_repeated;
-    bool is_in_doubt = is_look ? was_running
-                               : !plan->is.is_going && was_running &&
-                                     server_is_in_doubt(plan->run.code, is_certain);
+    bool is_refresh = server->state.last == SERVER_RUN_REFRESH;
+    bool is_certain = yyjson_is_obj(server->run.result) && !server->run.is_repeated;
+    bool is_in_doubt = is_refresh ? was_running
+                               : !server->state.is_deleting && was_running &&
+                                     server_is_in_doubt(server->run.code, is_certain);
     const struct tt_condition ready = {.type = "Ready",
                                        .status = is_in_doubt ? "Unknown" : "False",
-                                       .reason = is_in_doubt || is_look ? "Unreachable"
-                                                 : plan->is.is_going    ? "DeleteFailed"
+                                       .reason = is_in_doubt || is_refresh ? "Unreachable"
+                                                 : server->state.is_deleting    ? "DeleteFailed"
                                                                         : "CreateFailed",
-                                       .message = plan->run.message};
-    return tt_pass_set_condition(plan->pass, &plan->view, &plan->object, &ready);
+                                       .message = server->run.message};
+    return tt_pass_set_condition(server->pass, &server->view, &server->object, &ready);
 }
 
-static int tell(struct server_plan *plan, struct tt_err *err)
+static int update_status(struct server_pass *server, struct tt_err *err)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    int64_t generation = tt_view_i64(&plan->view, "metadata.generation", 0);
-    bool ok = (!plan->is.has_succeeded ? tell_failure(plan)
-               : plan->down.len > 0    ? tell_down(plan)
-                                       : tell_running(plan)) &&
-              note_made(plan) &&
-              tt_json_set(doc, plan->object.root, "status.observedGeneration",
+    yyjson_mut_doc *doc = server->object.doc;
+    int64_t generation = tt_view_i64(&server->view, "metadata.generation", 0);
+    bool ok = (!server->state.has_succeeded ? report_failure(server)
+               : server->down.len > 0    ? report_down(server)
+                                       : report_running(server)) &&
+              set_provisioned(server) &&
+              tt_json_set(doc, server->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
-    tt_pass_requeue_after(plan->pass, left_ms(plan));
-    return ok ? tt_pass_update_status(plan->pass, &plan->view, &plan->object, err)
+    tt_pass_requeue_after(server->pass, left_ms(server));
+    return ok ? tt_pass_update_status(server->pass, &server->view, &server->object, err)
               : TT_TOO_LARGE(err, "the server status");
 }
 
-static int let_go(struct server_plan *plan, struct tt_err *err)
+static int release(struct server_pass *server, struct tt_err *err)
 {
-    int r = tt_pass_remove_finalizer(plan->pass, &plan->view, &plan->object, FINALIZER, err);
-    return r == TT_OK ? tt_effect_forget(plan->pass, &plan->view, RUN, err) : r;
+    int r = tt_pass_remove_finalizer(server->pass, &server->view, &server->object, FINALIZER, err);
+    return r == TT_OK ? tt_effect_remove(server->pass, &server->view, RUN, err) : r;
 }
 
 /* Repairs drift, subject to the limit on concurrent repairs. */
-static int mend(struct server_plan *plan, struct tt_err *err)
+static int repair(struct server_pass *server, struct tt_err *err)
 {
     bool is_due = false;
-    struct tt_str what =
-        plan->down.len > 0 ? plan->down : TT_STR("the firewall was changed externally");
-    int r = tt_drift_take_turn(plan->pass, &plan->view, &plan->object, what, &is_due, err);
+    struct tt_str cause =
+        server->down.len > 0 ? server->down : TT_STR("the firewall was changed externally");
+    int r = tt_drift_acquire_slot(server->pass, &server->view, &server->object, cause, &is_due, err);
     if (r != TT_OK || !is_due) {
-        return r == TT_OK ? tell(plan, err) : r;
+        return r == TT_OK ? update_status(server, err) : r;
     }
     /* If only FirewallRules have drifted, the Server has no drift of its own. Writing empty drift
      * would release its repair slot. */
-    bool ok = tell_firewall(plan) &&
-              (plan->drift.differences == NULL ||
-               tt_drift_write(plan->pass, &plan->view, &plan->object, &plan->drift));
-    return ok ? run(plan, "apply", err) : TT_TOO_LARGE(err, "the server status");
+    bool ok = set_firewall(server) &&
+              (server->drift.differences == NULL ||
+               tt_drift_write(server->pass, &server->view, &server->object, &server->drift));
+    return ok ? run(server, "apply", err) : TT_TOO_LARGE(err, "the server status");
 }
 
-static int plan_server(struct server_plan *plan, struct tt_err *err)
+static int reconcile_machine(struct server_pass *server, struct tt_err *err)
 {
-    if (plan->run.state == TT_EFFECT_OPEN) {
+    if (server->run.state == TT_EFFECT_OPEN) {
         return TT_OK; /* completion requeues this key */
     }
-    if (!judge(plan)) {
+    if (!evaluate(server)) {
         return TT_TOO_LARGE(err, "the server status");
     }
-    switch (server_decide(&plan->is)) {
+    switch (server_decide(&server->state)) {
     case SERVER_APPLY:
-        return run(plan, "apply", err);
-    case SERVER_LOOK:
-        return run(plan, "look", err);
-    case SERVER_MEND:
-        return mend(plan, err);
+        return run(server, "apply", err);
+    case SERVER_REFRESH:
+        return run(server, "look", err);
+    case SERVER_REPAIR:
+        return repair(server, err);
     case SERVER_DELETE:
-        return run(plan, "delete", err);
-    case SERVER_LET_GO:
-        return let_go(plan, err);
-    case SERVER_TELL:
+        return run(server, "delete", err);
+    case SERVER_RELEASE:
+        return release(server, err);
+    case SERVER_REPORT:
         break;
     }
-    return tell(plan, err);
+    return update_status(server, err);
 }
 
 static int reconcile_server(struct tt_controller *self, struct tt_pass *pass,
                             const struct tt_view *view, struct tt_err *err)
 {
-    struct server_plan plan = {.pass = pass, .view = *view};
+    struct server_pass server = {.pass = pass, .view = *view};
     (void)self; /* the controller has no state */
-    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
+    int r = tt_pass_edit(pass, &server.view, &server.object, err);
     if (r == TT_OK) {
-        r = tt_effect_get(pass, &plan.view, RUN, &plan.run, err);
+        r = tt_effect_get(pass, &server.view, RUN, &server.run, err);
     }
     if (r == TT_OK) {
-        r = firewall_of(pass, &plan.view, plan.object.doc, &plan.firewall.wanted, err);
+        r = firewall_desired_rules(pass, &server.view, server.object.doc, &server.firewall.desired, err);
     }
-    return r == TT_OK ? plan_server(&plan, err) : r;
+    return r == TT_OK ? reconcile_machine(&server, err) : r;
 }
 
 static const struct tt_controller declaration = {

@@ -2,36 +2,36 @@
 
 #include "base/err.h"
 
-static enum server_action decide_going(const struct server_situation *is)
+static enum server_action decide_deletion(const struct server_state *state)
 {
-    bool is_deleted = is->last == SERVER_RUN_DELETE && is->has_succeeded;
-    if (!is->may_exist || is_deleted) {
-        return SERVER_LET_GO;
+    bool is_deleted = state->last == SERVER_RUN_DELETE && state->has_succeeded;
+    if (!state->may_exist || is_deleted) {
+        return SERVER_RELEASE;
     }
-    return is->last == SERVER_RUN_DELETE && is->is_recent ? SERVER_TELL : SERVER_DELETE;
+    return state->last == SERVER_RUN_DELETE && state->is_recent ? SERVER_REPORT : SERVER_DELETE;
 }
 
 /* If the drift policy leaves a terminated machine down, no other change recreates it either. */
-enum server_action server_decide(const struct server_situation *is)
+enum server_action server_decide(const struct server_state *state)
 {
-    bool stays_down = is->is_down && is->drift != TT_DRIFT_REPAIR;
-    bool has_run = is->last == SERVER_RUN_APPLY || is->last == SERVER_RUN_LOOK;
-    if (is->is_going) {
-        return decide_going(is);
+    bool stays_down = state->is_down && state->drift != TT_DRIFT_REPAIR;
+    bool has_run = state->last == SERVER_RUN_APPLY || state->last == SERVER_RUN_REFRESH;
+    if (state->is_deleting) {
+        return decide_deletion(state);
     }
-    if (!has_run || (!is->is_same && !is->is_down)) { /* a lost machine waits for a repair slot */
+    if (!has_run || (!state->is_applied && !state->is_down)) { /* a lost machine waits for a repair slot */
         return SERVER_APPLY;
     }
-    if (is->is_recent) {
-        return is->is_mended ? SERVER_MEND : SERVER_TELL;
+    if (state->is_recent) {
+        return state->needs_repair ? SERVER_REPAIR : SERVER_REPORT;
     }
-    if (is->last == SERVER_RUN_APPLY && !is->has_succeeded && !stays_down) {
+    if (state->last == SERVER_RUN_APPLY && !state->has_succeeded && !stays_down) {
         return SERVER_APPLY;
     }
-    if (is->can_look) {
-        return SERVER_LOOK;
+    if (state->can_refresh) {
+        return SERVER_REFRESH;
     }
-    return is->drift == TT_DRIFT_REPAIR ? SERVER_APPLY : SERVER_TELL;
+    return state->drift == TT_DRIFT_REPAIR ? SERVER_APPLY : SERVER_REPORT;
 }
 
 bool server_is_in_doubt(int code, bool is_certain)

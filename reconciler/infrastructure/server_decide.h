@@ -9,30 +9,30 @@
 
 #include "reconciler/engine/drift.h"
 
-enum server_run { SERVER_RUN_NONE, SERVER_RUN_APPLY, SERVER_RUN_LOOK, SERVER_RUN_DELETE };
+enum server_run { SERVER_RUN_NONE, SERVER_RUN_APPLY, SERVER_RUN_REFRESH, SERVER_RUN_DELETE };
 
-struct server_situation {
-    bool is_going;
+struct server_state {
+    bool is_deleting;
     bool may_exist;             /* a machine exists, or may exist */
     enum server_run last;       /* the provider's last operation */
     bool has_succeeded;         /* the last run succeeded */
     bool is_recent;             /* the last run is not stale yet */
-    bool is_same;               /* the desired state was applied, or attempted */
-    bool can_look;              /* the provider has a read-only refresh */
+    bool is_applied;               /* the desired state was applied, or attempted */
+    bool can_refresh;              /* the provider has a read-only refresh */
     bool is_down;               /* found deleted or stopped after it had run */
-    bool is_mended;             /* some drift has the policy Repair */
+    bool needs_repair;             /* some drift has the policy Repair */
     enum tt_drift_policy drift; /* policy for an externally terminated machine */
 };
 
 enum server_action {
     SERVER_APPLY,  /* create the machine unless it exists */
-    SERVER_LOOK,   /* read its state without changing it */
-    SERVER_MEND,   /* apply, to repair drift */
+    SERVER_REFRESH,   /* read its state without changing it */
+    SERVER_REPAIR,   /* apply, to repair drift */
     SERVER_DELETE,
-    SERVER_TELL,   /* only report the last run's result */
-    SERVER_LET_GO, /* remove the finalizer */
+    SERVER_REPORT,   /* only report the last run's result */
+    SERVER_RELEASE, /* remove the finalizer */
 };
-enum server_action server_decide(const struct server_situation *is);
+enum server_action server_decide(const struct server_state *state);
 
 /* Reports whether a run that failed with `code` leaves the state of a previously running machine
  * unknown. A run that got no response, lacked permission, lacked its executable or was killed on

@@ -17,12 +17,12 @@
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/software_decide.h"
 
-enum { LOOK_AGAIN_MS = 300000, RETRY_MS = 10000, OUTPUT_SIZE_MAX = 16 << 10 };
+enum { RESYNC_MS = 300000, RETRY_MS = 10000, OUTPUT_SIZE_MAX = 16 << 10 };
 #define GROUP     "infra.tutti.dev"
 #define FINALIZER "infra.tutti.dev/software"
 #define RUN       "run"
 
-struct software_plan {
+struct software_pass {
     struct tt_pass *pass;  /* borrowed */
     struct tt_view server; /* item is NULL if the Server does not exist */
     bool is_busy;          /* an installation is running on the Server */
@@ -32,12 +32,12 @@ struct software {
     struct tt_view view;
     struct tt_object object;      /* mutable copy, for status and finalizers */
     struct tt_effect_row run;     /* latest run */
-    struct software_situation is;
+    struct software_state state;
 };
 
-static int save(struct software_plan *plan, struct software *software, struct tt_err *err)
+static int save(struct software_pass *host, struct software *software, struct tt_err *err)
 {
-    return tt_pass_update(plan->pass, &software->view, &software->object, TT_PART_STATUS, err);
+    return tt_pass_update(host->pass, &software->view, &software->object, TT_PART_STATUS, err);
 }
 
 /* ---- the run ---- */
@@ -56,10 +56,10 @@ static struct tt_str installed_hash(const struct software *software)
 
 /* Builds the request. The provider reads `input` on standard input and finds the Secrets in `files`
  * in its directory. */
-static yyjson_mut_val *request_of(const struct software_plan *plan, const struct software *software)
+static yyjson_mut_val *request_of(const struct software_pass *host, const struct software *software)
 {
     yyjson_mut_doc *doc = software->object.doc;
-    const struct tt_view *view = &software->view, *server = &plan->server;
+    const struct tt_view *view = &software->view, *server = &host->server;
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_str key = tt_json_get_str(spec, "sshKeySecretRef.name");
     yyjson_mut_val *machine = TT_JSON_BUILD(
@@ -82,54 +82,54 @@ static yyjson_mut_val *request_of(const struct software_plan *plan, const struct
 }
 
 /* Sets Ready=False, except during a periodic rerun with an unchanged spec and machine. */
-static bool tell_installing(struct software_plan *plan, struct software *software)
+static bool report_installing(struct software_pass *host, struct software *software)
 {
     const struct tt_condition ready = {"Ready", "False", "Installing",
                                        TT_STR("the software is being installed")};
-    return software->is.is_same ||
-           tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready);
+    return software->state.is_applied ||
+           tt_pass_set_condition(host->pass, &software->view, &software->object, &ready);
 }
 
 /* Starts a run. The pass relies on both objects, so an outdated spec is never installed. */
-static int run(struct software_plan *plan, struct software *software, struct tt_err *err)
+static int run(struct software_pass *host, struct software *software, struct tt_err *err)
 {
     int64_t timeout_s = tt_view_i64(&software->view, "spec.timeoutSeconds", 1);
     const struct tt_effect effect = {.name = RUN,
                                      .class = "installer",
-                                     .request = request_of(plan, software),
+                                     .request = request_of(host, software),
                                      .timeout_ms = (uint32_t)timeout_s * 1000};
-    if (effect.request == NULL || !tell_installing(plan, software)) {
+    if (effect.request == NULL || !report_installing(host, software)) {
         return TT_TOO_LARGE(err, "the software status");
     }
-    plan->is_busy = true;
-    int r = tt_effect_begin(plan->pass, &software->view, &effect, err);
+    host->is_busy = true;
+    int r = tt_effect_begin(host->pass, &software->view, &effect, err);
     if (r == TT_OK) {
-        r = tt_pass_rely(plan->pass, &plan->server, err);
+        r = tt_pass_rely(host->pass, &host->server, err);
     }
-    return r == TT_OK ? tt_pass_update_status(plan->pass, &software->view, &software->object, err)
+    return r == TT_OK ? tt_pass_update_status(host->pass, &software->view, &software->object, err)
                       : r;
 }
 
 /* ---- observed state ---- */
 
 /* Returns the milliseconds until the latest run becomes stale. */
-static uint64_t left_ms(const struct software_plan *plan, const struct software *software)
+static uint64_t left_ms(const struct software_pass *host, const struct software *software)
 {
-    uint64_t now = plan->pass->now_ms;
+    uint64_t now = host->pass->now_ms;
     uint64_t keep_ms =
-        software->run.code == TT_OK ? LOOK_AGAIN_MS : tt_effect_pause_ms(&software->run, RETRY_MS);
+        software->run.code == TT_OK ? RESYNC_MS : tt_effect_backoff_ms(&software->run, RETRY_MS);
     uint64_t again_ms = software->run.ended_ms + keep_ms;
     return software->run.state == TT_EFFECT_DONE && again_ms > now ? again_ms - now : 0;
 }
 
-static bool is_of_this_machine(const struct software_plan *plan, const struct software *software)
+static bool is_of_this_machine(const struct software_pass *host, const struct software *software)
 {
     yyjson_val *machine = tt_json_get(software->run.request, "input.server");
-    return tt_str_eq(tt_json_get_str(machine, "uid"), tt_view_uid(&plan->server)) &&
+    return tt_str_eq(tt_json_get_str(machine, "uid"), tt_view_uid(&host->server)) &&
            tt_str_eq(tt_json_get_str(machine, "madeTime"),
-                     tt_view_str(&plan->server, "status.provisionTime")) &&
+                     tt_view_str(&host->server, "status.provisionTime")) &&
            tt_str_eq(tt_json_get_str(machine, "address"),
-                     tt_view_str(&plan->server, "status.address"));
+                     tt_view_str(&host->server, "status.address"));
 }
 
 /* Ready=Unknown counts as usable, because only a previously running machine has that status. */
@@ -139,24 +139,24 @@ static bool is_usable(const struct tt_view *server)
     return ready != NULL && !tt_str_eq_c(tt_json_get_str(ready, "status"), "False");
 }
 
-static void judge(struct software_plan *plan, struct software *software)
+static void evaluate(struct software_pass *host, struct software *software)
 {
     int64_t generation = tt_view_i64(&software->view, "metadata.generation", 0);
-    bool is_there = plan->server.item != NULL && !tt_view_is_deleting(&plan->server);
-    software->is = (struct software_situation){
-        .is_going = tt_view_is_deleting(&software->view),
+    bool exists = host->server.item != NULL && !tt_view_is_deleting(&host->server);
+    software->state = (struct software_state){
+        .is_deleting = tt_view_is_deleting(&software->view),
         .is_running = software->run.state == TT_EFFECT_OPEN,
-        .is_same = tt_json_get_i64(software->run.request, "generation", -1) == generation &&
-                   is_of_this_machine(plan, software),
-        .is_recent = left_ms(plan, software) > 0,
-        .is_server_ready = is_there && is_usable(&plan->server),
-        .is_server_busy = plan->is_busy};
+        .is_applied = tt_json_get_i64(software->run.request, "generation", -1) == generation &&
+                   is_of_this_machine(host, software),
+        .is_recent = left_ms(host, software) > 0,
+        .is_server_ready = exists && is_usable(&host->server),
+        .is_server_busy = host->is_busy};
 }
 
 /* ---- status ---- */
 
 /* Records, once, that the run changed something on the machine. */
-static bool tell_anew(struct software_plan *plan, struct software *software)
+static bool report_changes(struct software_pass *host, struct software *software)
 {
     struct tt_object *object = &software->object;
     struct tt_str message = tt_json_get_str(software->run.result, "message");
@@ -165,13 +165,13 @@ static bool tell_anew(struct software_plan *plan, struct software *software)
     if (message.len == 0 || tt_str_eq(when, tt_view_str(&software->view, "status.installedTime"))) {
         return true;
     }
-    tt_pass_event(plan->pass, &software->view, TT_EVENT_NORMAL, "PlaybookRun", "%.*s",
+    tt_pass_event(host->pass, &software->view, TT_EVENT_NORMAL, "PlaybookRun", "%.*s",
                   TT_STR_ARG(message));
     return tt_json_set_str(object->doc, object->root, "status.installedTime", when);
 }
 
 /* Returns the tail of the output, starting at a UTF-8 character boundary. */
-static struct tt_str end_of(struct tt_str output)
+static struct tt_str tail_of(struct tt_str output)
 {
     struct tt_str end =
         tt_str_skip(output, output.len > OUTPUT_SIZE_MAX ? output.len - OUTPUT_SIZE_MAX : 0);
@@ -182,15 +182,15 @@ static struct tt_str end_of(struct tt_str output)
 }
 
 /* Stores the last run's output. A run that changed nothing has no output. */
-static bool tell_output(struct software *software)
+static bool set_output(struct software *software)
 {
     struct tt_object *object = &software->object;
     struct tt_str output = tt_json_get_str(software->run.result, "output");
     return output.len == 0 ||
-           tt_json_set_str(object->doc, object->root, "status.output", end_of(output));
+           tt_json_set_str(object->doc, object->root, "status.output", tail_of(output));
 }
 
-static int tell(struct software_plan *plan, struct software *software, struct tt_err *err)
+static int report_result(struct software_pass *host, struct software *software, struct tt_err *err)
 {
     struct tt_object *object = &software->object;
     bool is_installed = software->run.code == TT_OK;
@@ -201,103 +201,103 @@ static int tell(struct software_plan *plan, struct software *software, struct tt
             ? (struct tt_condition){"Ready", "True", "Installed", TT_STR("the software is installed")}
             : (struct tt_condition){"Ready", "False", "InstallFailed", software->run.message};
     bool ok =
-        (!is_installed || (tell_anew(plan, software) &&
+        (!is_installed || (report_changes(host, software) &&
                            tt_json_set_str(object->doc, object->root, "status.hash", hash))) &&
-        tell_output(software) &&
-        tt_pass_set_condition(plan->pass, &software->view, object, &ready) &&
+        set_output(software) &&
+        tt_pass_set_condition(host->pass, &software->view, object, &ready) &&
         tt_json_set(object->doc, object->root, "status.observedGeneration",
                     yyjson_mut_sint(object->doc, generation));
-    tt_pass_requeue_after(plan->pass, left_ms(plan, software));
-    return ok ? save(plan, software, err) : TT_TOO_LARGE(err, "the software status");
+    tt_pass_requeue_after(host->pass, left_ms(host, software));
+    return ok ? save(host, software, err) : TT_TOO_LARGE(err, "the software status");
 }
 
-static int tell_no_server(struct software_plan *plan, struct software *software, struct tt_err *err)
+static int report_no_server(struct software_pass *host, struct software *software, struct tt_err *err)
 {
     const struct tt_condition ready = {"Ready", "False", "ServerNotReady",
-                                       plan->server.item == NULL
+                                       host->server.item == NULL
                                            ? TT_STR("the Server does not exist")
                                            : TT_STR("the Server is not ready")};
-    return tt_pass_set_condition(plan->pass, &software->view, &software->object, &ready)
-               ? save(plan, software, err)
+    return tt_pass_set_condition(host->pass, &software->view, &software->object, &ready)
+               ? save(host, software, err)
                : TT_TOO_LARGE(err, "the software status");
 }
 
 /* ---- reconciling ---- */
 
-static int let_go(struct software_plan *plan, struct software *software, struct tt_err *err)
+static int release(struct software_pass *host, struct software *software, struct tt_err *err)
 {
     int r =
-        tt_pass_remove_finalizer(plan->pass, &software->view, &software->object, FINALIZER, err);
-    return r == TT_OK ? tt_effect_forget(plan->pass, &software->view, RUN, err) : r;
+        tt_pass_remove_finalizer(host->pass, &software->view, &software->object, FINALIZER, err);
+    return r == TT_OK ? tt_effect_remove(host->pass, &software->view, RUN, err) : r;
 }
 
-static int plan_software(struct software_plan *plan, struct software *software, struct tt_err *err)
+static int reconcile_one(struct software_pass *host, struct software *software, struct tt_err *err)
 {
-    judge(plan, software);
-    if (!software->is.is_going && !tt_object_has_finalizer(&software->object, TT_STR(FINALIZER))) {
-        return tt_pass_add_finalizer(plan->pass, &software->view, &software->object, FINALIZER,
+    evaluate(host, software);
+    if (!software->state.is_deleting && !tt_object_has_finalizer(&software->object, TT_STR(FINALIZER))) {
+        return tt_pass_add_finalizer(host->pass, &software->view, &software->object, FINALIZER,
                                      err);
     }
-    switch (software_decide(&software->is)) {
+    switch (software_decide(&software->state)) {
     case SOFTWARE_RUN:
-        return run(plan, software, err);
-    case SOFTWARE_TELL:
-        return tell(plan, software, err);
+        return run(host, software, err);
+    case SOFTWARE_REPORT:
+        return report_result(host, software, err);
     case SOFTWARE_NO_SERVER:
-        return tell_no_server(plan, software, err);
-    case SOFTWARE_LET_GO:
-        return let_go(plan, software, err);
+        return report_no_server(host, software, err);
+    case SOFTWARE_RELEASE:
+        return release(host, software, err);
     case SOFTWARE_WAIT:
         break;
     }
     return TT_OK; /* completion of a run requeues this key */
 }
 
-static bool is_ours(const struct software_plan *plan, const struct tt_view *view)
+static bool targets_server(const struct software_pass *host, const struct tt_view *view)
 {
-    return tt_str_eq(tt_view_str(view, "spec.server"), plan->server.ref.name);
+    return tt_str_eq(tt_view_str(view, "spec.server"), host->server.ref.name);
 }
 
-static int see_run(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int check_busy(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct software_plan *plan = ctx;
+    struct software_pass *host = ctx;
     struct tt_effect_row run = {.item = NULL};
-    int r = is_ours(plan, view) ? tt_effect_get(plan->pass, view, RUN, &run, err) : TT_OK;
-    plan->is_busy |= run.state == TT_EFFECT_OPEN && !tt_view_is_deleting(view);
+    int r = targets_server(host, view) ? tt_effect_get(host->pass, view, RUN, &run, err) : TT_OK;
+    host->is_busy |= run.state == TT_EFFECT_OPEN && !tt_view_is_deleting(view);
     return r;
 }
 
-static int see_software(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int visit_software(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct software_plan *plan = ctx;
+    struct software_pass *host = ctx;
     struct software software = {.run = {.item = NULL}};
-    if (!is_ours(plan, view)) {
+    if (!targets_server(host, view)) {
         return TT_OK;
     }
-    int r = tt_pass_view(plan->pass, view->item, &software.view, err);
+    int r = tt_pass_view(host->pass, view->item, &software.view, err);
     if (r == TT_OK) {
-        r = tt_pass_edit(plan->pass, &software.view, &software.object, err);
+        r = tt_pass_edit(host->pass, &software.view, &software.object, err);
     }
     if (r == TT_OK) {
-        r = tt_effect_get(plan->pass, &software.view, RUN, &software.run, err);
+        r = tt_effect_get(host->pass, &software.view, RUN, &software.run, err);
     }
-    return r == TT_OK ? plan_software(plan, &software, err) : r;
+    return r == TT_OK ? reconcile_one(host, &software, err) : r;
 }
 
 static int reconcile_software(struct tt_controller *self, struct tt_pass *pass,
                               const struct tt_view *view, struct tt_err *err)
 {
-    struct software_plan plan = {.pass = pass, .server = *view};
+    struct software_pass host = {.pass = pass, .server = *view};
     (void)self; /* the controller has no state */
     const struct tt_object_ref all = {
         .group = TT_STR(GROUP), .resource = TT_STR("software"), .ns = view->ref.ns};
     const char *pair =
         tt_arena_printf(pass->arena, "\"server\":\"%.*s\"", TT_STR_ARG(view->ref.name));
     struct tt_pass_search search = {
-        .prefix = &all, .needle = tt_str_c(pair), .each = see_run, .ctx = &plan};
+        .prefix = &all, .needle = tt_str_c(pair), .each = check_busy, .ctx = &host};
     int r = pair != NULL ? tt_pass_search(pass, &search, err)
                          : TT_TOO_LARGE(err, "the software status");
-    search.each = see_software;
+    search.each = visit_software;
     return r == TT_OK ? tt_pass_search(pass, &search, err) : r;
 }
 

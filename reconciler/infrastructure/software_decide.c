@@ -1,18 +1,18 @@
 #include "reconciler/infrastructure/software_decide.h"
 
-enum software_action software_decide(const struct software_situation *is)
+enum software_action software_decide(const struct software_state *state)
 {
-    if (is->is_going) {
-        return SOFTWARE_LET_GO;
+    if (state->is_deleting) {
+        return SOFTWARE_RELEASE;
     }
-    if (is->is_running) {
+    if (state->is_running) {
         return SOFTWARE_WAIT;
     }
-    if (is->is_same && is->is_recent) {
-        return SOFTWARE_TELL;
+    if (state->is_applied && state->is_recent) {
+        return SOFTWARE_REPORT;
     }
-    if (!is->is_server_ready) {
+    if (!state->is_server_ready) {
         return SOFTWARE_NO_SERVER;
     }
-    return is->is_server_busy ? SOFTWARE_WAIT : SOFTWARE_RUN;
+    return state->is_server_busy ? SOFTWARE_WAIT : SOFTWARE_RUN;
 }

@@ -17,7 +17,7 @@ enum {
     STARTS_PER_S = 1000,
     SERVERS_MAX = 256,
     REQUESTS_MAX = 4096, /* across all checks; excess probes skip the round */
-    PAUSE_MS = 1000,     /* delay for a change in the first round */
+    FLAP_DELAY_MS = 1000,     /* delay for a change in the first round */
     WHY_SIZE = 200,
 };
 #define HEALTHY   "Healthy"
@@ -25,14 +25,14 @@ enum {
 
 struct check_effector {
     struct tt_web_effector web;
-    size_t out_count; /* pending probes of all calls */
+    size_t pending_count; /* pending probes of all calls */
 };
 struct work;
 struct target {
     struct work *work;
     yyjson_val *server;     /* from the request: name, address, optional port and path */
     const char *health;     /* static; NULL if unknown */
-    uint32_t good, bad;     /* consecutive successes and failures */
+    uint32_t successes, failures;     /* consecutive successes and failures */
     struct tt_probe *probe; /* pending probe, or NULL */
     bool is_late;           /* its round has ended: counts as failed */
     char why[WHY_SIZE];     /* the last failure */
@@ -43,10 +43,10 @@ struct work {
     struct tt_timer round;           /* starts the next round */
     struct target *targets;          /* in the call's arena */
     size_t count;
-    size_t out_count;                /* pending probes */
+    size_t pending_count;                /* pending probes */
     unsigned rounds;                 /* started so far */
-    bool has_news;                   /* a server's health has changed */
-    bool is_hasty;                   /* a known health changed in the first round */
+    bool has_changes;                   /* a server's health has changed */
+    bool is_flapping;                   /* a known health changed in the first round */
     bool is_ending;                  /* no new probes are started */
 };
 
@@ -98,39 +98,39 @@ static void finish(struct work *work)
     }
     work->is_ending = true;
     tt_timer_stop(&work->round);
-    if (work->out_count == 0) {
+    if (work->pending_count == 0) {
         tt_timer_close(&work->round, round_closed);
     }
 }
 
 /* ---- rounds ---- */
 
-static void judge(struct target *target, const char *why)
+static void record_result(struct target *target, const char *why)
 {
     struct work *work = target->work;
     const char *health = target->health;
-    target->good = why == NULL ? target->good + 1 : 0;
-    target->bad = why == NULL ? 0 : target->bad + 1;
+    target->successes = why == NULL ? target->successes + 1 : 0;
+    target->failures = why == NULL ? 0 : target->failures + 1;
     if (why != NULL) {
         (void)snprintf(target->why, sizeof target->why, "%s", why); /* may truncate */
     }
-    if (target->good >= option(work, "successThreshold")) {
+    if (target->successes >= option(work, "successThreshold")) {
         health = HEALTHY;
-    } else if (target->bad >= option(work, "failureThreshold")) {
+    } else if (target->failures >= option(work, "failureThreshold")) {
         health = UNHEALTHY;
     }
-    bool is_news = health != target->health;
-    work->has_news |= is_news;
-    work->is_hasty |= is_news && target->health != NULL && work->rounds == 1;
+    bool is_changed = health != target->health;
+    work->has_changes |= is_changed;
+    work->is_flapping |= is_changed && target->health != NULL && work->rounds == 1;
     target->health = health;
 }
 
 /* Reports the changes once no probe is pending. */
-static void tell_news(struct work *work)
+static void report_changes(struct work *work)
 {
-    if (work->out_count == 0 && work->is_hasty && work->rounds == 1) {
-        tt_timer_start(&work->round, PAUSE_MS, 0); /* the next round only reports */
-    } else if (work->out_count == 0) {
+    if (work->pending_count == 0 && work->is_flapping && work->rounds == 1) {
+        tt_timer_start(&work->round, FLAP_DELAY_MS, 0); /* the next round only reports */
+    } else if (work->pending_count == 0) {
         finish(work);
     }
 }
@@ -151,14 +151,14 @@ static void probe(struct target *target)
                                              .done = probed,
                                              .ctx = target};
     tt_err_init(&err);
-    int r = work->effector->out_count < REQUESTS_MAX
+    int r = work->effector->pending_count < REQUESTS_MAX
                 ? tt_probe_start(&request, &target->probe, &err)
                 : TT_EBUSY;
     if (r == TT_OK) {
-        work->out_count++;
-        work->effector->out_count++;
+        work->pending_count++;
+        work->effector->pending_count++;
     } else if (r != TT_EBUSY) { /* a local resource limit is not the server's failure */
-        judge(target, tt_err_cause(&err));
+        record_result(target, tt_err_cause(&err));
     }
 }
 
@@ -169,18 +169,18 @@ static void probed(void *ctx, const char *why)
     bool was_late = target->is_late;
     target->probe = NULL;
     target->is_late = false;
-    work->out_count--;
-    work->effector->out_count--;
+    work->pending_count--;
+    work->effector->pending_count--;
     if (!work->is_ending) {
-        judge(target, was_late ? "the health check timed out" : why);
+        record_result(target, was_late ? "the health check timed out" : why);
     }
-    if (was_late && !work->has_news && !work->is_ending) {
+    if (was_late && !work->has_changes && !work->is_ending) {
         probe(target); /* the next round has already started */
     }
-    if (work->is_ending && work->out_count == 0) {
+    if (work->is_ending && work->pending_count == 0) {
         finish(work);
-    } else if (work->has_news && !work->is_ending) {
-        tell_news(work);
+    } else if (work->has_changes && !work->is_ending) {
+        report_changes(work);
     }
 }
 
@@ -190,15 +190,15 @@ static void begin_round(struct tt_timer *timer)
     work->rounds++;
     for (size_t i = 0; i < work->count; i++) {
         struct target *target = &work->targets[i];
-        if (target->probe == NULL && !work->has_news) {
+        if (target->probe == NULL && !work->has_changes) {
             probe(target);
         } else if (target->probe != NULL && !target->is_late) {
             target->is_late = true;
             tt_probe_cancel(target->probe);
         }
     }
-    if (work->has_news) {
-        tell_news(work);
+    if (work->has_changes) {
+        report_changes(work);
     }
 }
 
@@ -218,9 +218,9 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     size_t i, count = yyjson_arr_size(servers);
     struct target *targets = tt_arena_alloc(call->arena, (count + 1) * sizeof *targets);
     if (targets == NULL || count > SERVERS_MAX) {
-        const struct tt_effect_end refusal = {.code = TT_ETOOLARGE,
+        const struct tt_effect_end rejection = {.code = TT_ETOOLARGE,
                                               .message = TT_STR("too many servers to check")};
-        tt_effect_done(call, &refusal);
+        tt_effect_done(call, &rejection);
         return;
     }
     struct work *work = TT_NEW(struct work);
@@ -254,7 +254,7 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
     self->web.limits = (struct tt_web_limits){.calls_max = REQUESTS_MAX};
     self->web.base = (struct tt_effector){.class = class,
                                           .running_max = RUNNING_MAX,
-                                          .share_max = SHARE_MAX,
+                                          .namespace_max = SHARE_MAX,
                                           .starts_per_s = STARTS_PER_S,
                                           .open = tt_web_effector_open,
                                           .start = start,

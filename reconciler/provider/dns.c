@@ -29,10 +29,10 @@ struct work {
     struct dns_record_set set;      /* desired records; in the call's arena */
     struct dns_record_set expected; /* a write's prerequisites */
     struct dns_key key;             /* in the call's arena */
-    bool is_look;                   /* the pending message is a query */
-    bool wants_write;               /* an update follows or is pending */
+    bool is_query;                   /* the pending message is a query */
+    bool needs_write;               /* an update follows or is pending */
     bool is_written;                /* the update may have reached the server */
-    struct dns_message asked;       /* the pending message */
+    struct dns_message request;       /* the pending message */
     uint8_t prefix[PREFIX_SIZE];    /* its length */
     struct tt_buf received;         /* the response, with its length prefix */
     int code;                       /* outcome of the call */
@@ -43,7 +43,7 @@ struct work {
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
 {
     const struct work *work = TT_CONTAINER_OF(sm, const struct work, sm);
-    return state != ASKING || work->asked.size > 0;
+    return state != ASKING || work->request.size > 0;
 }
 static const struct tt_sm_state states[] = {
     [DIALLING] = {"dialling", TT_SM_BIT(ASKING) | TT_SM_BIT(CLOSING), false},
@@ -54,7 +54,7 @@ static const struct tt_sm_def machine = {"dns", states, 3, is_sane};
 
 /* ---- completion ---- */
 
-static void say(struct tt_effect_call *call, int code, struct tt_str result,
+static void complete(struct tt_effect_call *call, int code, struct tt_str result,
                 const struct tt_err *err)
 {
     const struct tt_effect_end end = {.code = code,
@@ -67,7 +67,7 @@ static void say(struct tt_effect_call *call, int code, struct tt_str result,
 static void work_free(struct work *work)
 {
     tt_sm_fini(&work->sm);
-    dns_message_free(&work->asked);
+    dns_message_free(&work->request);
     tt_buf_fini(&work->received);
     tt_buf_fini(&work->result);
     tt_free(work);
@@ -77,7 +77,7 @@ static void closed(uv_handle_t *handle)
 {
     struct work *work = handle->data;
     struct tt_str result = work->code == TT_OK ? tt_buf_view(&work->result) : TT_STR("");
-    say(work->call, work->code, result, &work->err);
+    complete(work->call, work->code, result, &work->err);
     work_free(work);
 }
 
@@ -98,52 +98,52 @@ static void finish(struct work *work, int code)
 
 /* ---- responses ---- */
 
-static void ask(struct work *work, bool is_look);
+static void send_message(struct work *work, bool is_query);
 
-static void answered(struct work *work, const struct dns_answer *answer)
+static void handle_response(struct work *work, const struct dns_response *response)
 {
-    if (answer->outcome == DNS_REFUSED) {
-        finish(work, TT_FAIL(&work->err, TT_EFORBIDDEN, "%s", answer->message));
-    } else if (answer->outcome == DNS_CHANGED) {
+    if (response->outcome == DNS_REJECTED) {
+        finish(work, TT_FAIL(&work->err, TT_EFORBIDDEN, "%s", response->message));
+    } else if (response->outcome == DNS_CHANGED) {
         finish(work, TT_FAIL(&work->err, TT_ECONFLICT, "the records were changed concurrently"));
-    } else if (!work->is_look) {
+    } else if (!work->is_query) {
         finish(work, TT_OK);
-    } else if (!work->wants_write) {
-        record_set_tell(&work->set, answer, work->call->arena, &work->result);
+    } else if (!work->needs_write) {
+        record_set_write_result(&work->set, response, work->call->arena, &work->result);
         finish(work, tt_buf_ok(&work->result)
                          ? TT_OK
                          : TT_FAIL(&work->err, TT_ETOOLARGE, "the records exceed the size limit"));
-    } else if (record_set_fits(&work->set, answer, work->call->arena)) {
+    } else if (record_set_matches(&work->set, response, work->call->arena)) {
         finish(work, TT_OK); /* an earlier attempt succeeded */
     } else {
-        ask(work, false);
+        send_message(work, false);
     }
 }
 
-static void read_answer(struct work *work)
+static void read_response(struct work *work)
 {
-    struct dns_answer answer;
+    struct dns_response response;
     const uint8_t *bytes = (const uint8_t *)work->received.ptr;
     size_t size = work->received.len >= PREFIX_SIZE ? (size_t)bytes[0] << 8 | bytes[1] : SIZE_MAX;
     if (size == SIZE_MAX || work->received.len < PREFIX_SIZE + size) {
         return; /* incomplete */
     }
     struct tt_str message = tt_str(work->received.ptr + PREFIX_SIZE, size);
-    int r = dns_answer(&work->asked, message, work->call->arena, &answer, &work->err);
+    int r = dns_response(&work->request, message, work->call->arena, &response, &work->err);
     tt_buf_reset(&work->received);
     if (r != TT_OK) {
         finish(work, r);
     } else {
-        answered(work, &answer);
+        handle_response(work, &response);
     }
 }
 
 /* ---- the socket ---- */
 
-static void give_room(uv_handle_t *handle, size_t wanted, uv_buf_t *ret)
+static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct work *work = handle->data;
-    (void)wanted;
+    (void)suggested;
     char *at = tt_buf_reserve(&work->received, READ_SIZE);
     *ret = uv_buf_init(at, at != NULL ? READ_SIZE : 0);
 }
@@ -156,7 +156,7 @@ static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
         finish(work, TT_FAIL_UV(&work->err, (int)size, "the name server closed the connection"));
     } else if (size > 0 && tt_sm_state(&work->sm) == ASKING) {
         work->received.len += (size_t)size;
-        read_answer(work);
+        read_response(work);
     }
 }
 
@@ -168,22 +168,22 @@ static void sent(uv_write_t *write, int status)
     }
 }
 
-static void ask(struct work *work, bool is_look)
+static void send_message(struct work *work, bool is_query)
 {
-    dns_message_free(&work->asked);
-    int r = is_look ? dns_query(&work->set, &work->key, &work->asked, &work->err)
-                    : dns_update(&work->set, &work->expected, &work->key, &work->asked, &work->err);
+    dns_message_free(&work->request);
+    int r = is_query ? dns_query(&work->set, &work->key, &work->request, &work->err)
+                    : dns_update(&work->set, &work->expected, &work->key, &work->request, &work->err);
     if (r != TT_OK) {
         finish(work, r);
         return;
     }
-    work->is_look = is_look;
-    work->is_written = !is_look;
+    work->is_query = is_query;
+    work->is_written = !is_query;
     tt_sm_move(&work->sm, ASKING);
-    work->prefix[0] = (uint8_t)(work->asked.size >> 8);
-    work->prefix[1] = (uint8_t)work->asked.size;
+    work->prefix[0] = (uint8_t)(work->request.size >> 8);
+    work->prefix[1] = (uint8_t)work->request.size;
     uv_buf_t parts[2] = {uv_buf_init((char *)work->prefix, PREFIX_SIZE),
-                         uv_buf_init((char *)work->asked.bytes, (unsigned)work->asked.size)};
+                         uv_buf_init((char *)work->request.bytes, (unsigned)work->request.size)};
     work->write.data = work;
     r = uv_write(&work->write, (uv_stream_t *)&work->socket, parts, 2, sent);
     if (r < 0) {
@@ -199,13 +199,13 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
         finish(work, TT_FAIL(&work->err, code, "cannot reach the name server: %s", tt_err_cause(err)));
         return;
     }
-    int r = uv_read_start((uv_stream_t *)&work->socket, give_room, received);
+    int r = uv_read_start((uv_stream_t *)&work->socket, alloc_buffer, received);
     if (r < 0) {
         finish(work, TT_FAIL_UV(&work->err, r, "read from the name server"));
         return;
     }
     bool was_there = yyjson_is_true(yyjson_obj_get(work->call->request, "wasThere"));
-    ask(work, !work->wants_write || (work->call->is_repeated && !was_there));
+    send_message(work, !work->needs_write || (work->call->is_repeated && !was_there));
 }
 
 /* ---- the request ---- */
@@ -243,7 +243,7 @@ static int read_key(struct tt_effect_call *call, struct dns_key *ret, struct tt_
 static int read_request(struct work *work)
 {
     struct tt_effect_call *call = work->call;
-    struct tt_str what = tt_json_get_str(call->request, "do");
+    struct tt_str verb = tt_json_get_str(call->request, "do");
     int r = record_set_read(call, "values", &work->set, &work->err);
     if (r == TT_OK) {
         r = record_set_read(call, "expected", &work->expected, &work->err);
@@ -251,8 +251,8 @@ static int read_request(struct work *work)
     if (r == TT_OK) {
         r = read_key(call, &work->key, &work->err);
     }
-    work->wants_write = !tt_str_eq_c(what, "look");
-    if (tt_str_eq_c(what, "remove")) {
+    work->needs_write = !tt_str_eq_c(verb, "look");
+    if (tt_str_eq_c(verb, "remove")) {
         work->set.value_count = 0;
     }
     return r;
@@ -300,7 +300,7 @@ struct tt_effector *tt_dns_effector_new(const char *class, const struct tt_domai
     (void)env; /* the effector has no settings */
     *self = (struct tt_effector){.class = class,
                                  .running_max = RUNNING_MAX,
-                                 .share_max = SHARE_MAX,
+                                 .namespace_max = SHARE_MAX,
                                  .starts_per_s = STARTS_PER_S,
                                  .start = start,
                                  .cancel = cancel};

@@ -138,10 +138,10 @@ static int check_type(const struct dns_record_set *set, ldns_rr_type *ret, struc
 }
 
 /* Signs and serializes the packet. Always frees it. */
-static int finish(ldns_pkt *packet, const struct dns_record_set *about, const struct dns_key *key,
+static int finish(ldns_pkt *packet, const struct dns_record_set *set, const struct dns_key *key,
                   struct dns_message *ret_message, struct tt_err *err)
 {
-    struct dns_message message = {.about = about, .key = key};
+    struct dns_message message = {.set = set, .key = key};
     ldns_pkt_set_random_id(packet);
     message.id = ldns_pkt_id(packet);
     ldns_status status = LDNS_STATUS_OK;
@@ -168,14 +168,14 @@ static int finish(ldns_pkt *packet, const struct dns_record_set *about, const st
     return TT_OK;
 }
 
-int dns_query(const struct dns_record_set *about, const struct dns_key *key,
+int dns_query(const struct dns_record_set *set, const struct dns_key *key,
               struct dns_message *ret_message, struct tt_err *err)
 {
     char name[DNS_NAME_SIZE];
     ldns_rr_type type;
-    int r = dns_full_name(about, name, err);
+    int r = dns_full_name(set, name, err);
     if (r == TT_OK) {
-        r = check_type(about, &type, err);
+        r = check_type(set, &type, err);
     }
     if (r != TT_OK) {
         return r;
@@ -185,7 +185,7 @@ int dns_query(const struct dns_record_set *about, const struct dns_key *key,
         return TT_FAIL(err, TT_EINVALID, "%s is not a valid name", name);
     }
     ldns_pkt *packet = ldns_pkt_query_new(owner, type, LDNS_RR_CLASS_IN, 0); /* takes ownership of the name */
-    return packet != NULL ? finish(packet, about, key, ret_message, err)
+    return packet != NULL ? finish(packet, set, key, ret_message, err)
                           : TT_FAIL(err, TT_EINVALID, "cannot build a query for %s", name);
 }
 
@@ -284,7 +284,7 @@ static int by_text(const void *a, const void *b)
 }
 
 /* Sorts and deduplicates the strings, because a spec may repeat a value. Returns the new count. */
-static size_t make_set(struct tt_str *texts, size_t count)
+static size_t sort_unique(struct tt_str *texts, size_t count)
 {
     size_t kept = 0;
     qsort(texts, count, sizeof *texts, by_text);
@@ -298,38 +298,38 @@ static size_t make_set(struct tt_str *texts, size_t count)
 
 /* Reads the values of the records in `list` that have this name and type. */
 static int read_values(const ldns_rr_list *list, const char *name, ldns_rr_type type,
-                       struct tt_arena *arena, struct dns_answer *answer, struct tt_err *err)
+                       struct tt_arena *arena, struct dns_response *response, struct tt_err *err)
 {
     size_t count = list != NULL ? ldns_rr_list_rr_count(list) : 0;
     ldns_rdf *owner = ldns_dname_new_frm_str(name);
-    answer->values = tt_arena_alloc(arena, (count + 1) * sizeof(struct tt_str));
-    answer->rdata = tt_arena_alloc(arena, (count + 1) * sizeof(struct tt_str));
-    bool fits = answer->values != NULL && answer->rdata != NULL && owner != NULL;
+    response->values = tt_arena_alloc(arena, (count + 1) * sizeof(struct tt_str));
+    response->rdata = tt_arena_alloc(arena, (count + 1) * sizeof(struct tt_str));
+    bool fits = response->values != NULL && response->rdata != NULL && owner != NULL;
     size_t found = 0;
     for (size_t i = 0; fits && i < count; i++) {
         const ldns_rr *rr = ldns_rr_list_rr(list, i);
         if (ldns_rr_get_type(rr) == type && ldns_dname_compare(ldns_rr_owner(rr), owner) == 0) {
-            fits = found < DNS_VALUES_MAX && write_value(rr, arena, &answer->values[found]) &&
-                   write_rdata(rr, arena, &answer->rdata[found]);
+            fits = found < DNS_VALUES_MAX && write_value(rr, arena, &response->values[found]) &&
+                   write_rdata(rr, arena, &response->rdata[found]);
             found++;
-            answer->ttl = ldns_rr_ttl(rr);
+            response->ttl = ldns_rr_ttl(rr);
         }
     }
     ldns_rdf_deep_free(owner);
     if (!fits) {
         return TT_FAIL(err, TT_ETOOLARGE, "the records exceed the size limit");
     }
-    answer->value_count = make_set(answer->values, found);
-    answer->rdata_count = make_set(answer->rdata, found);
+    response->value_count = sort_unique(response->values, found);
+    response->rdata_count = sort_unique(response->rdata, found);
     return TT_OK;
 }
 
-int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct dns_answer *ret,
+int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct dns_response *ret,
                struct tt_err *err)
 {
     char name[DNS_NAME_SIZE];
     ldns_rr_type type;
-    struct dns_answer answer = {.value_count = 0};
+    struct dns_response response = {.value_count = 0};
     int r = dns_full_name(set, name, err);
     if (r == TT_OK) {
         r = check_type(set, &type, err);
@@ -340,15 +340,15 @@ int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct 
     ldns_rr_list *list = ldns_rr_list_new();
     r = push_records(list, set, name, err);
     if (r == TT_OK) {
-        r = read_values(list, name, type, arena, &answer, err);
+        r = read_values(list, name, type, arena, &response, err);
     }
     ldns_rr_list_deep_free(list);
-    *ret = answer;
+    *ret = response;
     return r;
 }
 
-static void read_code(ldns_pkt_rcode code, const struct dns_message *asked, struct tt_arena *arena,
-                      struct dns_answer *answer)
+static void read_code(ldns_pkt_rcode code, const struct dns_message *request, struct tt_arena *arena,
+                      struct dns_response *response)
 {
     const char *hint = "";
     switch (code) {
@@ -358,11 +358,11 @@ static void read_code(ldns_pkt_rcode code, const struct dns_message *asked, stru
     case LDNS_RCODE_YXDOMAIN:
     case LDNS_RCODE_YXRRSET:
     case LDNS_RCODE_NXRRSET:
-        answer->outcome = DNS_CHANGED;
+        response->outcome = DNS_CHANGED;
         return;
     case LDNS_RCODE_REFUSED:
     case LDNS_RCODE_NOTAUTH:
-        hint = asked->key->name != NULL
+        hint = request->key->name != NULL
                    ? ": check that this key may update the zone and that both clocks are correct"
                    : ": updates may need a key, see spec.tsigSecretRef";
         break;
@@ -374,18 +374,18 @@ static void read_code(ldns_pkt_rcode code, const struct dns_message *asked, stru
         break;
     }
     char *name = ldns_pkt_rcode2str(code);
-    answer->outcome = DNS_REFUSED;
-    answer->message = tt_arena_printf(arena, "the name server returned %s for the zone %s%s",
-                                      name != NULL ? name : "an error", asked->about->zone, hint);
-    answer->message = answer->message != NULL ? answer->message : "the name server rejected the request";
+    response->outcome = DNS_REJECTED;
+    response->message = tt_arena_printf(arena, "the name server returned %s for the zone %s%s",
+                                      name != NULL ? name : "an error", request->set->zone, hint);
+    response->message = response->message != NULL ? response->message : "the name server rejected the request";
     LDNS_FREE(name);
 }
 
-static int check_answer(const struct dns_message *asked, struct tt_str bytes, ldns_pkt *packet,
+static int check_response(const struct dns_message *request, struct tt_str bytes, ldns_pkt *packet,
                         struct tt_err *err)
 {
-    const struct dns_key *key = asked->key;
-    if (ldns_pkt_id(packet) != asked->id || !ldns_pkt_qr(packet)) {
+    const struct dns_key *key = request->key;
+    if (ldns_pkt_id(packet) != request->id || !ldns_pkt_qr(packet)) {
         return TT_FAIL(err, TT_EPROTO, "the name server's response does not match the request");
     }
     /* An error response may be unsigned, because the server may have rejected the signature.
@@ -395,7 +395,7 @@ static int check_answer(const struct dns_message *asked, struct tt_str bytes, ld
     bool is_signed = ldns_pkt_tsig(packet) != NULL;
     if (key->name == NULL || (is_error && !is_signed) ||
         ldns_pkt_tsig_verify(packet, (const uint8_t *)bytes.ptr, bytes.len, key->name, key->secret,
-                             asked->mac)) {
+                             request->mac)) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_EPROTO, "the response is not signed with the key %s", key->name);
@@ -412,28 +412,28 @@ static const ldns_rr_list *section_of(const ldns_pkt *packet, ldns_rr_type type)
     return type == LDNS_RR_TYPE_NS ? ldns_pkt_authority(packet) : ldns_pkt_additional(packet);
 }
 
-int dns_answer(const struct dns_message *asked, struct tt_str bytes, struct tt_arena *arena,
-               struct dns_answer *ret_answer, struct tt_err *err)
+int dns_response(const struct dns_message *request, struct tt_str bytes, struct tt_arena *arena,
+               struct dns_response *ret_response, struct tt_err *err)
 {
-    const struct dns_record_set *about = asked->about;
+    const struct dns_record_set *set = request->set;
     ldns_pkt *packet = NULL;
     char name[DNS_NAME_SIZE];
-    struct dns_answer answer = {.outcome = DNS_DONE};
+    struct dns_response response = {.outcome = DNS_DONE};
     ldns_status status = ldns_wire2pkt(&packet, (const uint8_t *)bytes.ptr, bytes.len);
     if (status != LDNS_STATUS_OK) {
         return TT_FAIL(err, TT_EPROTO, "cannot parse the name server's response: %s",
                        ldns_get_errorstr_by_id(status));
     }
-    int r = check_answer(asked, bytes, packet, err);
+    int r = check_response(request, bytes, packet, err);
     if (r == TT_OK) {
-        read_code(ldns_pkt_get_rcode(packet), asked, arena, &answer);
-        r = dns_full_name(about, name, err);
+        read_code(ldns_pkt_get_rcode(packet), request, arena, &response);
+        r = dns_full_name(set, name, err);
     }
     if (r == TT_OK) {
-        ldns_rr_type type = ldns_get_rr_type_by_name(about->type);
-        r = read_values(section_of(packet, type), name, type, arena, &answer, err);
+        ldns_rr_type type = ldns_get_rr_type_by_name(set->type);
+        r = read_values(section_of(packet, type), name, type, arena, &response, err);
     }
     ldns_pkt_free(packet);
-    *ret_answer = answer;
+    *ret_response = response;
     return r;
 }

@@ -28,7 +28,7 @@ struct dns_key {
     const char *secret;    /* base64 */
 };
 struct dns_message {
-    const struct dns_record_set *about; /* borrowed; also used to parse the response */
+    const struct dns_record_set *set; /* borrowed; also used to parse the response */
     const struct dns_key *key;          /* borrowed; also verifies the response */
     uint8_t *bytes;                     /* allocated by libldns */
     size_t size;
@@ -37,7 +37,7 @@ struct dns_message {
 };
 void dns_message_free(struct dns_message *message);
 
-int dns_query(const struct dns_record_set *about, const struct dns_key *key,
+int dns_query(const struct dns_record_set *set, const struct dns_key *key,
               struct dns_message *ret_message, struct tt_err *err) TT_MUST_USE;
 /* Builds an update that replaces the set, or removes it if `set` has no values. The server applies
  * it only if it has exactly `expected`, whose values are a response's `rdata`; no values means that
@@ -49,9 +49,9 @@ int dns_update(const struct dns_record_set *set, const struct dns_record_set *ex
 enum dns_outcome {
     DNS_DONE,    /* includes NXDOMAIN for a query */
     DNS_CHANGED, /* the prerequisites failed */
-    DNS_REFUSED, /* see `message` */
+    DNS_REJECTED, /* see `message` */
 };
-struct dns_answer {
+struct dns_response {
     enum dns_outcome outcome;
     const char *message;      /* the reason for a rejection; in the arena */
     uint32_t ttl;             /* for a query */
@@ -62,10 +62,10 @@ struct dns_answer {
     struct tt_str *rdata;
     size_t rdata_count; /* exceeds value_count if records differ only that way */
 };
-int dns_answer(const struct dns_message *asked, struct tt_str bytes, struct tt_arena *arena,
-               struct dns_answer *ret_answer, struct tt_err *err) TT_MUST_USE;
+int dns_response(const struct dns_message *request, struct tt_str bytes, struct tt_arena *arena,
+               struct dns_response *ret_response, struct tt_err *err) TT_MUST_USE;
 /* Returns the set's values in canonical form and sorted, for comparison with a response. */
-int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct dns_answer *ret,
+int dns_values(const struct dns_record_set *set, struct tt_arena *arena, struct dns_response *ret,
                struct tt_err *err) TT_MUST_USE;
 /* Writes the set's fully qualified name, with a trailing dot. */
 int dns_full_name(const struct dns_record_set *set, char out[DNS_NAME_SIZE],

@@ -36,14 +36,14 @@ struct guard {
     pid_t pid;            /* the child and its process group */
     int signals;          /* signalfd for SIGCHLD and SIGTERM */
     uint64_t deadline_ms; /* monotonic time of the next signal */
-    enum guard_how ended; /* GUARD_EXITED unless the guard terminated it */
-    bool is_alone;        /* the server has died */
+    enum guard_outcome ended; /* GUARD_EXITED unless the guard terminated it */
+    bool is_orphaned;        /* the server has died */
 };
 
-static void report(enum guard_how how, int value)
+static void report(enum guard_outcome outcome, int value)
 {
-    const struct guard_report said = {.how = (int32_t)how, .value = value};
-    TT_IGNORE(write(TT_GUARD_REPORT_FD, &said, sizeof said) < 0); /* fails only if the server has died */
+    const struct guard_report message = {.outcome = (int32_t)outcome, .value = value};
+    TT_IGNORE(write(TT_GUARD_REPORT_FD, &message, sizeof message) < 0); /* fails only if the server has died */
 }
 
 static void limit(int resource, uint64_t value)
@@ -55,7 +55,7 @@ static void limit(int resource, uint64_t value)
     }
 }
 
-_Noreturn static void become_program(const struct guard *guard)
+_Noreturn static void exec_program(const struct guard *guard)
 {
     sigset_t none;
     (void)sigemptyset(&none);
@@ -75,16 +75,16 @@ _Noreturn static void become_program(const struct guard *guard)
     _exit(EXIT_FAILURE);
 }
 
-static void end_group(struct guard *guard, enum guard_how why)
+static void end_group(struct guard *guard, enum guard_outcome why)
 {
     bool is_first = guard->ended == GUARD_EXITED;
-    (void)kill(-guard->pid, is_first && !guard->is_alone ? SIGTERM : SIGKILL);
+    (void)kill(-guard->pid, is_first && !guard->is_orphaned ? SIGTERM : SIGKILL);
     guard->ended = is_first ? why : guard->ended;
     guard->deadline_ms = tt_clock_ms(tt_clock_real()) + GRACE_MS;
 }
 
 /* Reports whether the child has exited, without reaping it. */
-static bool has_ended(const struct guard *guard)
+static bool has_exited(const struct guard *guard)
 {
     siginfo_t info = {.si_pid = 0};
     int r = waitid(P_PID, (id_t)guard->pid, &info, WEXITED | WNOHANG | WNOWAIT);
@@ -103,9 +103,9 @@ static void read_signals(struct guard *guard)
 
 static void watch(struct guard *guard)
 {
-    while (!has_ended(guard)) {
+    while (!has_exited(guard)) {
         struct pollfd fds[] = {{.fd = guard->signals, .events = POLLIN},
-                               {.fd = guard->is_alone ? -1 : TT_GUARD_REPORT_FD}};
+                               {.fd = guard->is_orphaned ? -1 : TT_GUARD_REPORT_FD}};
         uint64_t now = tt_clock_ms(tt_clock_real());
         uint64_t left = guard->deadline_ms > now ? guard->deadline_ms - now : 0;
         int count = poll(fds, 2, (int)tt_u64_min(left, INT32_MAX));
@@ -113,7 +113,7 @@ static void watch(struct guard *guard)
             end_group(guard, GUARD_TIMED_OUT);
         }
         if (count > 0 && fds[1].revents != 0) {
-            guard->is_alone = true;
+            guard->is_orphaned = true;
             end_group(guard, GUARD_CANCELLED);
         }
         read_signals(guard);
@@ -122,7 +122,7 @@ static void watch(struct guard *guard)
 
 /* Kills and reaps the group, whose orphans are the guard's children. Returns the leader's wait
  * status. */
-static int bury(const struct guard *guard)
+static int reap(const struct guard *guard)
 {
     int status = 0;
     pid_t waited;
@@ -167,7 +167,7 @@ int tt_guard_run(int argc, char **argv)
     guard.deadline_ms = tt_clock_ms(tt_clock_real()) + guard.timeout_ms;
     guard.pid = guard.signals >= 0 ? fork() : -1;
     if (guard.pid == 0) {
-        become_program(&guard);
+        exec_program(&guard);
     }
     if (guard.pid < 0) {
         report(GUARD_NOT_STARTED, errno);
@@ -175,7 +175,7 @@ int tt_guard_run(int argc, char **argv)
         (void)setpgid(guard.pid, guard.pid); /* fails after exec, but the child has set it then */
         (void)close_range(STDIN_FILENO, STDERR_FILENO, 0); /* only the child keeps these open */
         watch(&guard);
-        int status = bury(&guard);
+        int status = reap(&guard);
         if (guard.ended != GUARD_EXITED) {
             report(guard.ended, 0);
         } else if (WIFSIGNALED(status)) {

@@ -12,7 +12,7 @@
 
 enum { TT_GUARD_REPORT_FD = 3 }; /* the server's end closes when it dies */
 
-enum guard_how {
+enum guard_outcome {
     GUARD_EXITED = 1,  /* value: the exit status */
     GUARD_SIGNALLED,   /* value: a signal that the guard did not send */
     GUARD_TIMED_OUT,   /* terminated by the guard */
@@ -20,7 +20,7 @@ enum guard_how {
     GUARD_NOT_STARTED, /* value: errno */
 };
 struct guard_report {
-    int32_t how;   /* enum guard_how */
+    int32_t outcome;   /* enum guard_outcome */
     int32_t value; /* depends on the outcome */
 };
 

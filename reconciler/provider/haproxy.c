@@ -19,12 +19,12 @@ enum {
     RUNNING_MAX = 512, /* one watch per load balancer */
     SHARE_MAX = 512,   /* load balancers are cluster-scoped */
     STARTS_PER_S = 1000,
-    LOOK_EVERY_MS = 250,
-    TALK_MS_MAX = 2000,
+    POLL_MS = 250,
+    EXCHANGE_MS_MAX = 2000,
     ARENA_CHUNK = 16 << 10,
     READ_SIZE = 16 << 10,
-    ANSWER_SIZE_MAX = 2 << 20,
-    ORDERS_SIZE_MAX = 15 << 10, /* HAProxy's maximum line length */
+    RESPONSE_SIZE_MAX = 2 << 20,
+    LINE_SIZE_MAX = 15 << 10, /* HAProxy's maximum line length */
 };
 enum state { DIALLING, TALKING, HANGING_UP, RESTING, ENDING };
 
@@ -33,14 +33,14 @@ struct work {
     struct tt_loop *loop;        /* borrowed */
     struct tt_sm sm;             /* enum state */
     bool is_watch;               /* otherwise a write */
-    bool is_over;                /* completes with the current state */
+    bool is_cancelled;                /* completes with the current state */
     struct tt_timer timer; /* poll interval and exchange timeout; always open */
     struct tt_dial *dial;  /* while DIALLING */
     uv_tcp_t socket;       /* open from DIALLING to HANGING_UP */
     uv_write_t write;
     struct tt_buf line;    /* the commands to send */
-    struct tt_buf answer;  /* received so far */
-    struct tt_buf now;     /* a watch's observed state, or a write's result */
+    struct tt_buf response;  /* received so far */
+    struct tt_buf result;     /* a watch's observed state, or a write's result */
     int code;              /* outcome of the call */
     struct tt_err err;     /* error of the call */
 };
@@ -67,13 +67,13 @@ static void timer_closed(struct tt_timer *timer)
     struct work *work = TT_CONTAINER_OF(timer, struct work, timer);
     const struct tt_effect_end end = {
         .code = work->code,
-        .result = work->code == TT_OK ? tt_buf_view(&work->now) : TT_STR_NONE,
+        .result = work->code == TT_OK ? tt_buf_view(&work->result) : TT_STR_NONE,
         .message = work->code != TT_OK ? tt_str_c(tt_err_cause(&work->err)) : TT_STR("")};
     tt_effect_done(work->call, &end);
     tt_sm_fini(&work->sm);
     tt_buf_fini(&work->line);
-    tt_buf_fini(&work->answer);
-    tt_buf_fini(&work->now);
+    tt_buf_fini(&work->response);
+    tt_buf_fini(&work->result);
     tt_free(work);
 }
 
@@ -89,39 +89,39 @@ static void finish(struct work *work, int code)
 static void begin(struct work *work);
 
 /* Reports whether the state equals the request's `seen`. */
-static bool is_as_seen(const struct work *work)
+static bool is_unchanged(const struct work *work)
 {
-    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ANSWER_SIZE_MAX);
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, RESPONSE_SIZE_MAX);
     yyjson_val *seen = yyjson_obj_get(work->call->request, "seen");
     yyjson_doc *now = NULL;
-    return tt_json_read(arena, tt_buf_view(&work->now), &now, NULL) == TT_OK &&
+    return tt_json_read(arena, tt_buf_view(&work->result), &now, NULL) == TT_OK &&
            yyjson_equals(yyjson_doc_get_root(now), seen);
 }
 
 /* Processes the response after the connection is closed. */
-static void heard(struct work *work)
+static void handle_response(struct work *work)
 {
-    struct tt_str answer = tt_buf_view(&work->answer);
-    tt_buf_reset(&work->now);
+    struct tt_str response = tt_buf_view(&work->response);
+    tt_buf_reset(&work->result);
     if (!work->is_watch) {
         struct tt_json_writer w;
-        tt_json_begin(&w, &work->now);
+        tt_json_begin(&w, &work->result);
         tt_json_object(&w, NULL);
-        tt_json_str(&w, "complaint", haproxy_complaint(answer));
+        tt_json_str(&w, "complaint", haproxy_first_error(response));
         tt_json_object_end(&w);
         finish(work, TT_OK);
         return;
     }
-    int r = haproxy_read(answer, &work->now, &work->err);
-    if (r == TT_OK && !tt_buf_ok(&work->now)) {
+    int r = haproxy_read(response, &work->result, &work->err);
+    if (r == TT_OK && !tt_buf_ok(&work->result)) {
         r = TT_FAIL(&work->err, TT_ETOOLARGE, "the backend has too many servers");
     }
-    if (r != TT_OK || work->is_over || !is_as_seen(work)) {
+    if (r != TT_OK || work->is_cancelled || !is_unchanged(work)) {
         finish(work, r);
         return;
     }
     tt_sm_move(&work->sm, RESTING);
-    tt_timer_start(&work->timer, LOOK_EVERY_MS, 0);
+    tt_timer_start(&work->timer, POLL_MS, 0);
 }
 
 static void hung_up(uv_handle_t *handle)
@@ -130,7 +130,7 @@ static void hung_up(uv_handle_t *handle)
     if (work->code != TT_OK) {
         finish(work, work->code);
     } else {
-        heard(work);
+        handle_response(work);
     }
 }
 
@@ -149,11 +149,11 @@ static void hang_up(struct work *work, int code)
     uv_close((uv_handle_t *)&work->socket, hung_up);
 }
 
-static void give_room(uv_handle_t *handle, size_t wanted, uv_buf_t *ret)
+static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct work *work = handle->data;
-    (void)wanted;
-    char *at = tt_buf_reserve(&work->answer, READ_SIZE);
+    (void)suggested;
+    char *at = tt_buf_reserve(&work->response, READ_SIZE);
     *ret = uv_buf_init(at, at != NULL ? READ_SIZE : 0);
 }
 
@@ -162,7 +162,7 @@ static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
     struct work *work = stream->data;
     (void)buf;
     if (size > 0) {
-        work->answer.len += (size_t)size;
+        work->response.len += (size_t)size;
     } else if (size == UV_EOF) {
         hang_up(work, TT_OK);
     } else if (size < 0) {
@@ -189,7 +189,7 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
     }
     tt_sm_move(&work->sm, TALKING);
     work->write.data = work;
-    int r = uv_read_start((uv_stream_t *)&work->socket, give_room, received);
+    int r = uv_read_start((uv_stream_t *)&work->socket, alloc_buffer, received);
     if (r == 0) {
         r = uv_write(&work->write, (uv_stream_t *)&work->socket, &line, 1, sent);
     }
@@ -207,8 +207,8 @@ static void begin(struct work *work)
     int r = uv_tcp_init(tt_loop_uv(work->loop), &work->socket);
     TT_ASSERT(r == 0); /* does not create a socket yet */
     work->socket.data = work;
-    tt_buf_reset(&work->answer);
-    tt_timer_start(&work->timer, TALK_MS_MAX, 0);
+    tt_buf_reset(&work->response);
+    tt_timer_start(&work->timer, EXCHANGE_MS_MAX, 0);
     r = tt_dial_start(work->loop, &dial, &work->dial, &work->err);
     if (r != TT_OK) {
         hang_up(work, r);
@@ -231,10 +231,10 @@ static void fired(struct tt_timer *timer)
 static bool read_request(struct work *work)
 {
     yyjson_val *request = work->call->request;
-    struct tt_str section = tt_json_get_str(request, "section");
+    struct tt_str backend = tt_json_get_str(request, "section");
     work->is_watch = tt_str_eq_c(tt_json_get_str(request, "do"), "watch");
-    return work->is_watch ? haproxy_ask(&work->line, section)
-                          : haproxy_order(&work->line, section, yyjson_obj_get(request, "orders"));
+    return work->is_watch ? haproxy_write_query(&work->line, backend)
+                          : haproxy_write_commands(&work->line, backend, yyjson_obj_get(request, "orders"));
 }
 
 static void start(struct tt_effector *base, struct tt_effect_call *call)
@@ -244,9 +244,9 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     work->call = call;
     work->loop = base->loop;
     tt_err_init(&work->err);
-    tt_buf_init(&work->line, ORDERS_SIZE_MAX);
-    tt_buf_init(&work->answer, ANSWER_SIZE_MAX);
-    tt_buf_init(&work->now, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_buf_init(&work->line, LINE_SIZE_MAX);
+    tt_buf_init(&work->response, RESPONSE_SIZE_MAX);
+    tt_buf_init(&work->result, TT_EFFECT_RESULT_SIZE_MAX);
     tt_timer_init(&work->timer, work->loop, fired);
     if (read_request(work)) {
         tt_sm_init(&work->sm, &machine, DIALLING);
@@ -262,7 +262,7 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 {
     struct work *work = call->work;
     (void)self;
-    work->is_over = true;
+    work->is_cancelled = true;
     if (tt_sm_state(&work->sm) == RESTING) {
         finish(work, TT_OK);
     } else if (!work->is_watch && tt_sm_state(&work->sm) != ENDING) {
@@ -276,7 +276,7 @@ struct tt_effector *tt_haproxy_effector_new(const char *class, const struct tt_d
     (void)env; /* the effector has no settings */
     *self = (struct tt_effector){.class = class,
                                  .running_max = RUNNING_MAX,
-                                 .share_max = SHARE_MAX,
+                                 .namespace_max = SHARE_MAX,
                                  .starts_per_s = STARTS_PER_S,
                                  .start = start,
                                  .cancel = cancel};

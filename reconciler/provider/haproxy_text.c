@@ -8,7 +8,7 @@
 #include "base/json.h"
 
 #define TYPE_SERVER "4"    /* "show stat" filter: servers only, no totals */
-enum { DOUBT_FACTOR = 4 }; /* check frequency multiplier for a suspect server */
+enum { FAST_CHECK_FACTOR = 4 }; /* check frequency multiplier for a suspect server */
 
 /* ---- the table ---- */
 
@@ -110,23 +110,23 @@ static void write_start(struct tt_json_writer *w, struct tt_str info)
     }
 }
 
-int haproxy_read(struct tt_str answer, struct tt_buf *json, struct tt_err *err)
+int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err)
 {
     struct tt_str line, cell;
     struct table table;
     struct tt_json_writer w;
-    if (tt_str_starts(answer, TT_STR("No such proxy"))) {
+    if (tt_str_starts(response, TT_STR("No such proxy"))) {
         return TT_FAIL(err, TT_ENOTFOUND, "HAProxy has no backend of that name");
     }
-    if (!tt_str_starts(answer, TT_STR("# ")) || tt_str_find(answer, '\0') >= 0 ||
-        !tt_str_cut(&answer, '\n', &line) || !read_titles(tt_str_skip(line, 2), &table)) {
+    if (!tt_str_starts(response, TT_STR("# ")) || tt_str_find(response, '\0') >= 0 ||
+        !tt_str_cut(&response, '\n', &line) || !read_titles(tt_str_skip(line, 2), &table)) {
         return TT_FAIL(err, TT_EPROTO,
                        "the endpoint is not the runtime API of HAProxy 2.5 or later with \"level admin\"");
     }
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);
     tt_json_array(&w, "servers");
-    while (answer.len > 0 && tt_str_cut(&answer, '\n', &line) && line.len > 0) {
+    while (response.len > 0 && tt_str_cut(&response, '\n', &line) && line.len > 0) {
         struct tt_str cells[COLUMNS + 1] = {TT_STR_NONE};
         for (size_t i = 0; i < table.count && cut_cell(&line, &cell); i++) {
             cells[table.columns[i]] = cell;
@@ -134,7 +134,7 @@ int haproxy_read(struct tt_str answer, struct tt_buf *json, struct tt_err *err)
         write_server(&w, cells);
     }
     tt_json_array_end(&w);
-    write_start(&w, answer);
+    write_start(&w, response);
     tt_json_object_end(&w);
     return TT_OK;
 }
@@ -155,26 +155,26 @@ static bool is_word(struct tt_str word)
     return word.len > 0;
 }
 
-bool haproxy_ask(struct tt_buf *buf, struct tt_str section)
+bool haproxy_write_query(struct tt_buf *buf, struct tt_str backend)
 {
-    tt_buf_printf(buf, "show stat %.*s " TYPE_SERVER " -1;show info\n", TT_STR_ARG(section));
-    return is_word(section) && tt_buf_ok(buf);
+    tt_buf_printf(buf, "show stat %.*s " TYPE_SERVER " -1;show info\n", TT_STR_ARG(backend));
+    return is_word(backend) && tt_buf_ok(buf);
 }
 
 struct target {
     struct tt_buf *buf;
-    struct tt_str section;
+    struct tt_str backend;
     struct tt_str name;
 };
 
 /* Appends a command for the server; `fmt` formats the arguments after its name. */
-static void say(const struct target *to, const char *command, const char *fmt, ...) TT_PRINTF(3, 4);
-static void say(const struct target *to, const char *command, const char *fmt, ...)
+static void put_command(const struct target *to, const char *command, const char *fmt, ...) TT_PRINTF(3, 4);
+static void put_command(const struct target *to, const char *command, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
     tt_buf_printf(to->buf, "%s%s %.*s/%.*s ", to->buf->len > 0 ? ";" : "", command,
-                  TT_STR_ARG(to->section), TT_STR_ARG(to->name));
+                  TT_STR_ARG(to->backend), TT_STR_ARG(to->name));
     tt_buf_vprintf(to->buf, fmt, args);
     va_end(args);
 }
@@ -183,69 +183,69 @@ static void say(const struct target *to, const char *command, const char *fmt, .
  * to down until checks succeed. */
 static void enter(const struct target *to)
 {
-    say(to, "enable health", "%s", "");
-    say(to, "set server", "state ready");
-    say(to, "set server", "health down");
+    put_command(to, "enable health", "%s", "");
+    put_command(to, "set server", "state ready");
+    put_command(to, "set server", "health down");
 }
 
 static void leave(const struct target *to)
 {
-    say(to, "set server", "state maint");
-    say(to, "del server", "%s", "");
+    put_command(to, "set server", "state maint");
+    put_command(to, "del server", "%s", "");
 }
 
 /* Adds the server. It is checked more often while a transition is pending, while it is down, and
  * after a connection error. */
-static void add(const struct target *to, yyjson_val *order, struct tt_str ip)
+static void add(const struct target *to, yyjson_val *command, struct tt_str ip)
 {
     bool is_v6 = tt_str_find(ip, ':') >= 0;
-    long long period_s = (long long)tt_json_get_i64(order, "check.periodSeconds", 1);
-    long long doubt_ms = period_s * 1000 / DOUBT_FACTOR;
-    say(to, "add server",
+    long long period_s = (long long)tt_json_get_i64(command, "check.periodSeconds", 1);
+    long long fast_ms = period_s * 1000 / FAST_CHECK_FACTOR;
+    put_command(to, "add server",
         "%s%.*s%s:%lld weight %lld check inter %llds fall %lld rise %lld fastinter %lldms "
         "downinter %lldms observe layer4 error-limit 1 on-error fastinter",
         is_v6 ? "[" : "", TT_STR_ARG(ip), is_v6 ? "]" : "",
-        (long long)tt_json_get_i64(order, "port", 0),
-        (long long)tt_json_get_i64(order, "weight", 1), period_s,
-        (long long)tt_json_get_i64(order, "check.failureThreshold", 1),
-        (long long)tt_json_get_i64(order, "check.successThreshold", 1), doubt_ms, doubt_ms);
+        (long long)tt_json_get_i64(command, "port", 0),
+        (long long)tt_json_get_i64(command, "weight", 1), period_s,
+        (long long)tt_json_get_i64(command, "check.failureThreshold", 1),
+        (long long)tt_json_get_i64(command, "check.successThreshold", 1), fast_ms, fast_ms);
     enter(to);
 }
 
-static void set(const struct target *to, yyjson_val *order, struct tt_str ip)
+static void set(const struct target *to, yyjson_val *command, struct tt_str ip)
 {
-    say(to, "set server", "addr %.*s port %lld", TT_STR_ARG(ip),
-        (long long)tt_json_get_i64(order, "port", 0));
-    say(to, "set server", "weight %lld", (long long)tt_json_get_i64(order, "weight", 1));
+    put_command(to, "set server", "addr %.*s port %lld", TT_STR_ARG(ip),
+        (long long)tt_json_get_i64(command, "port", 0));
+    put_command(to, "set server", "weight %lld", (long long)tt_json_get_i64(command, "weight", 1));
 }
 
-static bool write_order(const struct target *to, yyjson_val *order)
+static bool write_command(const struct target *to, yyjson_val *command)
 {
-    struct tt_str what = tt_json_get_str(order, "do"), ip = tt_json_get_str(order, "ip");
-    bool is_add = tt_str_eq_c(what, "add");
-    if (is_add || tt_str_eq_c(what, "set")) {
-        (is_add ? add : set)(to, order, ip);
+    struct tt_str verb = tt_json_get_str(command, "do"), ip = tt_json_get_str(command, "ip");
+    bool is_add = tt_str_eq_c(verb, "add");
+    if (is_add || tt_str_eq_c(verb, "set")) {
+        (is_add ? add : set)(to, command, ip);
         return is_word(ip);
     }
-    if (tt_str_eq_c(what, "enter")) {
+    if (tt_str_eq_c(verb, "enter")) {
         enter(to);
         return true;
     }
-    if (tt_str_eq_c(what, "cut")) {
-        say(to, "shutdown sessions server", "%s", "");
+    if (tt_str_eq_c(verb, "cut")) {
+        put_command(to, "shutdown sessions server", "%s", "");
     }
     leave(to);
-    return tt_str_eq_c(what, "cut") || tt_str_eq_c(what, "leave");
+    return tt_str_eq_c(verb, "cut") || tt_str_eq_c(verb, "leave");
 }
 
-bool haproxy_order(struct tt_buf *buf, struct tt_str section, yyjson_val *orders)
+bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend, yyjson_val *commands)
 {
     size_t i, count;
-    yyjson_val *order;
-    yyjson_arr_foreach(orders, i, count, order)
+    yyjson_val *command;
+    yyjson_arr_foreach(commands, i, count, command)
     {
-        const struct target to = {buf, section, tt_json_get_str(order, "name")};
-        if (!is_word(section) || !is_word(to.name) || !write_order(&to, order)) {
+        const struct target to = {buf, backend, tt_json_get_str(command, "name")};
+        if (!is_word(backend) || !is_word(to.name) || !write_command(&to, command)) {
             return false;
         }
     }
@@ -254,24 +254,24 @@ bool haproxy_order(struct tt_buf *buf, struct tt_str section, yyjson_val *orders
 }
 
 /* Reports whether the line is a success message. */
-static bool is_praise(struct tt_str line)
+static bool is_success(struct tt_str line)
 {
-    static const char *const praise[] = {"New server registered", "Server deleted", "IP changed",
+    static const char *const messages[] = {"New server registered", "Server deleted", "IP changed",
                                          "no need to change", "port changed"};
-    for (size_t i = 0; i < sizeof praise / sizeof praise[0]; i++) {
-        if (tt_str_starts(line, tt_str_c(praise[i]))) {
+    for (size_t i = 0; i < sizeof messages / sizeof messages[0]; i++) {
+        if (tt_str_starts(line, tt_str_c(messages[i]))) {
             return true;
         }
     }
     return false;
 }
 
-struct tt_str haproxy_complaint(struct tt_str answer)
+struct tt_str haproxy_first_error(struct tt_str response)
 {
     struct tt_str line;
-    while (answer.len > 0 && tt_str_cut(&answer, '\n', &line)) {
+    while (response.len > 0 && tt_str_cut(&response, '\n', &line)) {
         line = tt_str_trim(line);
-        if (line.len > 0 && !is_praise(line)) {
+        if (line.len > 0 && !is_success(line)) {
             return line;
         }
     }

@@ -10,7 +10,7 @@
 #include "lib/json/json.h"
 
 /* Appends the query for a backend's servers. Returns false if the backend name is invalid. */
-bool haproxy_ask(struct tt_buf *buf, struct tt_str section) TT_MUST_USE;
+bool haproxy_write_query(struct tt_buf *buf, struct tt_str backend) TT_MUST_USE;
 /* Converts the response to JSON:
  *
  *   {"servers": [{"name": ..., "address": "10.0.0.1:80", "weight": 100, "state": ...,
@@ -21,7 +21,7 @@ bool haproxy_ask(struct tt_buf *buf, struct tt_str section) TT_MUST_USE;
  * check is the reason for Down. busy means Out with open connections. started is the process's
  * start time, which reveals a restart that lost the servers; HAProxy before 2.6 may omit it.
  * Traffic counters are omitted, so equal output means that nothing has changed. */
-int haproxy_read(struct tt_str answer, struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
+int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
 
 /* Appends commands for a backend's servers as one line. Each command is an object with `do`, `name`
  * and these fields:
@@ -34,8 +34,8 @@ int haproxy_read(struct tt_str answer, struct tt_buf *json, struct tt_err *err) 
  *   cut    closes its connections first, then acts like leave
  *
  * Returns false if a command is unknown or has an unsafe argument, or the buffer overflows. */
-bool haproxy_order(struct tt_buf *buf, struct tt_str section, yyjson_val *orders) TT_MUST_USE;
+bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend, yyjson_val *commands) TT_MUST_USE;
 /* Returns the first error in the response to commands, or an empty string. */
-struct tt_str haproxy_complaint(struct tt_str answer);
+struct tt_str haproxy_first_error(struct tt_str response);
 
 #endif

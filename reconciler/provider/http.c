@@ -16,8 +16,8 @@ enum {
     RUNNING_MAX = 256,
     SHARE_MAX = 64,
     STARTS_PER_S = 1000,
-    ANSWER_SIZE_MAX = 256 << 10, /* the payload limit */
-    ANSWERS_SIZE_MAX = 32 << 20, /* total of all responses being read */
+    RESPONSE_SIZE_MAX = 256 << 10, /* the payload limit */
+    RESPONSES_SIZE_MAX = 32 << 20, /* total of all responses being read */
     URL_SIZE_MAX = 8 << 10,
     BODY_SIZE_MAX = TT_EFFECT_REQUEST_SIZE_MAX, /* the body is part of the effect's request */
     SCRATCH_CHUNK = 16 << 10,
@@ -42,7 +42,7 @@ static void finish(struct work *work, const struct tt_effect_end *end)
 }
 
 /* Writes the response headers that tasks need. Transport headers are omitted. */
-static void tell_headers(struct tt_json_writer *w, const struct tt_web_end *end)
+static void write_headers(struct tt_json_writer *w, const struct tt_web_result *end)
 {
     static const char *const names[] = {"content-type", "x-amz-executed-version",
                                         "x-amz-function-error", "x-amzn-errortype"};
@@ -60,7 +60,7 @@ static void tell_headers(struct tt_json_writer *w, const struct tt_web_end *end)
 
 /* Builds the result as Step Functions does: a JSON body becomes a value, any other body a
  * string. */
-static void done(void *ctx, const struct tt_web_end *end)
+static void done(void *ctx, const struct tt_web_result *end)
 {
     struct work *work = ctx;
     TT_AUTO_BUF struct tt_buf text;
@@ -73,7 +73,7 @@ static void done(void *ctx, const struct tt_web_end *end)
     tt_json_begin(&w, &text);
     tt_json_object(&w, NULL);
     tt_json_u64(&w, "StatusCode", end->status);
-    tell_headers(&w, end);
+    write_headers(&w, end);
     if (is_json) {
         tt_json_raw(&w, "ResponseBody", TT_STR(""));
         tt_json_write(&text, yyjson_doc_get_root(doc));
@@ -81,12 +81,12 @@ static void done(void *ctx, const struct tt_web_end *end)
         tt_json_str(&w, "ResponseBody", end->body);
     }
     tt_json_object_end(&w);
-    const struct tt_effect_end told = {
+    const struct tt_effect_end outcome = {
         .code = end->is_too_large || (end->code == TT_OK && !tt_buf_ok(&text)) ? TT_ETOOLARGE
                                                                                : end->code,
         .result = end->code == TT_OK && tt_buf_ok(&text) ? tt_buf_view(&text) : TT_STR_NONE,
         .message = tt_str_c(end->message != NULL ? end->message : "")};
-    finish(work, &told);
+    finish(work, &outcome);
 }
 
 /* ---- the request ---- */
@@ -131,7 +131,7 @@ static void write_url(struct work *work, yyjson_val *input)
     }
 }
 
-static size_t take_headers(struct work *work, yyjson_val *input,
+static size_t read_headers(struct work *work, yyjson_val *input,
                            struct tt_web_header headers[TT_WEB_HEADERS_MAX])
 {
     size_t i, count, taken = 0;
@@ -153,7 +153,7 @@ static size_t take_headers(struct work *work, yyjson_val *input,
 }
 
 /* Returns an optional key of the Secret, or "". */
-static struct tt_str entry(struct tt_effect_call *call, struct tt_str secret, const char *name)
+static struct tt_str secret_value(struct tt_effect_call *call, struct tt_str secret, const char *name)
 {
     struct tt_str value = TT_STR(""), ns = tt_json_get_str(call->request, "namespace");
     return tt_effect_secret(call, ns, secret, tt_str_c(name), &value, NULL) == TT_OK ? value
@@ -172,7 +172,7 @@ static enum tt_web_auth auth_of(const struct tt_web_request *request)
 }
 
 /* Loads the credentials. ConnectionArn is "arn:...:connection/NAME/..." or the Secret's name. */
-static int take_credentials(struct tt_effect_call *call, yyjson_val *input,
+static int load_credentials(struct tt_effect_call *call, yyjson_val *input,
                             struct tt_web_request *request, struct tt_err *err)
 {
     struct tt_str name = tt_json_get_str(input, "Authentication.ConnectionArn"), part;
@@ -186,9 +186,9 @@ static int take_credentials(struct tt_effect_call *call, yyjson_val *input,
     if (name.len == 0 && !is_signed) {
         return TT_OK;
     }
-    request->ca_pem = entry(call, name, "ca.crt");
-    request->user = entry(call, name, is_signed ? "accessKeyId" : "username");
-    request->secret = entry(call, name,
+    request->ca_pem = secret_value(call, name, "ca.crt");
+    request->user = secret_value(call, name, is_signed ? "accessKeyId" : "username");
+    request->secret = secret_value(call, name,
                             is_signed               ? "secretAccessKey"
                             : request->user.len > 0 ? "password"
                                                     : "token");
@@ -200,7 +200,7 @@ static int take_credentials(struct tt_effect_call *call, yyjson_val *input,
                                    : "token, username and password, or ca.crt");
 }
 
-static int ask(struct tt_web_effector *self, struct work *work, struct tt_err *err)
+static int send_request(struct tt_web_effector *self, struct work *work, struct tt_err *err)
 {
     struct tt_effect_call *call = work->call;
     yyjson_val *input = yyjson_obj_get(call->request, "input");
@@ -220,16 +220,16 @@ static int ask(struct tt_web_effector *self, struct work *work, struct tt_err *e
     struct tt_web_request request = {.method = tt_json_get_str(input, "Method"),
                                      .url = tt_buf_view(&work->url),
                                      .headers = headers,
-                                     .header_count = take_headers(work, input, headers),
+                                     .header_count = read_headers(work, input, headers),
                                      .body = tt_buf_view(&work->body),
                                      .token = call->token,
                                      .scope = tt_json_get_str(call->request, "scope"),
                                      .allows_plain = tt_egress_is_plain(url),
-                                     .answer_size_max = ANSWER_SIZE_MAX,
+                                     .response_size_max = RESPONSE_SIZE_MAX,
                                      .done = done,
                                      .ctx = work};
     int r = tt_buf_ok(&work->url) && tt_buf_ok(&work->body)
-                ? take_credentials(call, input, &request, err)
+                ? load_credentials(call, input, &request, err)
                 : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     return r == TT_OK ? tt_web_start(self->client, &request, &work->request, err) : r;
 }
@@ -245,7 +245,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     work->call = call;
     tt_buf_init(&work->url, URL_SIZE_MAX);
     tt_buf_init(&work->body, BODY_SIZE_MAX);
-    if (ask(TT_CONTAINER_OF(base, struct tt_web_effector, base), work, &err) != TT_OK) {
+    if (send_request(TT_CONTAINER_OF(base, struct tt_web_effector, base), work, &err) != TT_OK) {
         const struct tt_effect_end end = {.code = err.code,
                                           .message = tt_str_c(tt_err_cause(&err))};
         finish(work, &end);
@@ -264,10 +264,10 @@ struct tt_effector *tt_http_effector_new(const char *class, const struct tt_doma
     struct tt_web_effector *self = TT_NEW(struct tt_web_effector);
     self->hosts = env->egress_hosts;
     self->limits =
-        (struct tt_web_limits){.calls_max = RUNNING_MAX, .answers_size_max = ANSWERS_SIZE_MAX};
+        (struct tt_web_limits){.calls_max = RUNNING_MAX, .responses_size_max = RESPONSES_SIZE_MAX};
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
-                                      .share_max = SHARE_MAX,
+                                      .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
                                       .open = tt_web_effector_open,
                                       .start = start,

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "lib/curl/dial.h"
 
-enum { URL_SIZE_MAX = 4096, ANSWER_SIZE_MAX = 1 << 20, WHY_SIZE = 200 };
+enum { URL_SIZE_MAX = 4096, RESPONSE_SIZE_MAX = 1 << 20, WHY_SIZE = 200 };
 
 struct tt_probe {
     void (*done)(void *ctx, const char *why);
@@ -16,7 +16,7 @@ struct tt_probe {
     struct tt_web_call *call;                 /* HTTP probe */
     struct tt_dial *dial;                     /* TCP probe, while connecting */
     uv_tcp_t socket;                          /* TCP probe, until closed */
-    bool is_answered;                         /* the TCP probe succeeded */
+    bool is_connected;                         /* the TCP probe succeeded */
     char why[WHY_SIZE];                       /* the failure message */
 };
 
@@ -25,7 +25,7 @@ struct tt_probe {
 static void socket_closed(uv_handle_t *handle)
 {
     struct tt_probe *probe = handle->data;
-    probe->done(probe->ctx, probe->is_answered ? NULL : probe->why);
+    probe->done(probe->ctx, probe->is_connected ? NULL : probe->why);
     tt_free(probe);
 }
 
@@ -33,7 +33,7 @@ static void connected(void *ctx, int code, const struct tt_err *err)
 {
     struct tt_probe *probe = ctx;
     probe->dial = NULL;
-    probe->is_answered = code == TT_OK;
+    probe->is_connected = code == TT_OK;
     if (code != TT_OK) {
         (void)snprintf(probe->why, sizeof probe->why, "%s", tt_err_cause(err)); /* may truncate */
     }
@@ -65,7 +65,7 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
 
 /* ---- HTTP probes ---- */
 
-static void answered(void *ctx, const struct tt_web_end *end)
+static void responded(void *ctx, const struct tt_web_result *end)
 {
     struct tt_probe *probe = ctx;
     bool is_good = end->code == TT_OK && end->status >= 200 && end->status < 400;
@@ -74,7 +74,7 @@ static void answered(void *ctx, const struct tt_web_end *end)
     tt_free(probe);
 }
 
-static int ask(struct tt_probe *probe, const struct tt_probe_request *request, struct tt_err *err)
+static int send_get(struct tt_probe *probe, const struct tt_probe_request *request, struct tt_err *err)
 {
     bool is_v6 = tt_str_find(request->host, ':') >= 0;
     TT_AUTO_BUF struct tt_buf url;
@@ -83,9 +83,9 @@ static int ask(struct tt_probe *probe, const struct tt_probe_request *request, s
                   is_v6 ? "]" : "", request->port, TT_STR_ARG(request->path));
     const struct tt_web_request get = {.method = TT_STR("GET"),
                                        .url = tt_buf_view(&url),
-                                       .answer_size_max = ANSWER_SIZE_MAX,
+                                       .response_size_max = RESPONSE_SIZE_MAX,
                                        .allows_plain = true,
-                                       .done = answered,
+                                       .done = responded,
                                        .ctx = probe};
     int r = tt_buf_ok(&url) ? tt_web_start(request->web, &get, &probe->call, err)
                             : TT_FAIL(err, TT_ETOOLARGE, "the path is too long");
@@ -103,7 +103,7 @@ int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret
     struct tt_probe *probe = TT_NEW(struct tt_probe);
     probe->done = request->done;
     probe->ctx = request->ctx;
-    int r = request->path.len > 0 ? ask(probe, request, err) : connect_to(probe, request, err);
+    int r = request->path.len > 0 ? send_get(probe, request, err) : connect_to(probe, request, err);
     *ret_probe = r == TT_OK ? probe : NULL;
     return r;
 }

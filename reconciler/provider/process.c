@@ -24,11 +24,11 @@ enum {
     READ_SIZE = 16 << 10,
     DRAIN_READS_MAX = 64, /* more than a pipe's capacity */
     NUMBER_SIZE = 24,
-    GUARD_WORDS = 6, /* arguments before the executable's */
+    GUARD_ARGS = 6, /* arguments before the executable's */
     OWN_ENV = 4,
 };
 enum state { RUNNING, CLOSING };
-enum pipe_of { PIPE_IN, PIPE_OUT, PIPE_LOG, PIPE_REPORT, PIPES };
+enum pipe_index { PIPE_IN, PIPE_OUT, PIPE_LOG, PIPE_REPORT, PIPES };
 
 struct tt_process_runner {
     struct tt_loop *loop; /* borrowed */
@@ -46,11 +46,11 @@ struct tt_process_call {
     size_t handle_count;              /* open handles */
     uv_write_t write;
     struct tt_buf texts[PIPES];       /* data read from PIPE_OUT, PIPE_LOG, PIPE_REPORT */
-    bool is_cut[PIPES];               /* the beginning was dropped */
+    bool is_truncated[PIPES];               /* the beginning was dropped */
     size_t output_size_max;           /* for PIPE_OUT and PIPE_LOG */
     bool is_cancelled;                /* SIGTERM was sent, possibly before the guard was ready */
     struct tt_err err;                /* why the guard could not be started */
-    void (*heard)(void *ctx, struct tt_str out);               /* may be NULL */
+    void (*on_output)(void *ctx, struct tt_str out);               /* may be NULL */
     void (*done)(void *ctx, const struct tt_process_end *end);
     void *ctx;
 };
@@ -98,18 +98,18 @@ static void call_free(struct tt_process_call *call)
 }
 
 /* Returns the last output_size_max bytes of a pipe's data. */
-static struct tt_str tail_of(struct tt_process_call *call, enum pipe_of which)
+static struct tt_str tail_of(struct tt_process_call *call, enum pipe_index which)
 {
     struct tt_str text = tt_buf_view(&call->texts[which]);
     size_t over = text.len > call->output_size_max ? text.len - call->output_size_max : 0;
-    call->is_cut[which] = call->is_cut[which] || over > 0;
+    call->is_truncated[which] = call->is_truncated[which] || over > 0;
     return tt_str_skip(text, over);
 }
 
-static int explain(const struct tt_process_call *call, const struct guard_report *report,
+static int report_to_error(const struct tt_process_call *call, const struct guard_report *report,
                    struct tt_err *err)
 {
-    switch (report->how) {
+    switch (report->outcome) {
     case GUARD_EXITED:
         return TT_OK;
     case GUARD_SIGNALLED:
@@ -131,21 +131,21 @@ static int explain(const struct tt_process_call *call, const struct guard_report
                                       : "the program's guard was killed");
 }
 
-static void say(struct tt_process_call *call)
+static void complete(struct tt_process_call *call)
 {
-    struct guard_report report = {.how = 0};
+    struct guard_report report = {.outcome = 0};
     struct tt_err err;
-    struct tt_str said = tt_buf_view(&call->texts[PIPE_REPORT]);
+    struct tt_str bytes = tt_buf_view(&call->texts[PIPE_REPORT]);
     tt_err_init(&err);
-    if (said.len >= sizeof report) {
-        memcpy(&report, said.ptr, sizeof report); /* only the first report counts */
+    if (bytes.len >= sizeof report) {
+        memcpy(&report, bytes.ptr, sizeof report); /* only the first report counts */
     }
-    struct tt_process_end end = {.code = explain(call, &report, &err),
+    struct tt_process_end end = {.code = report_to_error(call, &report, &err),
                                  .exit_status = report.value,
                                  .out = tail_of(call, PIPE_OUT),
                                  .log = tail_of(call, PIPE_LOG),
                                  .message = tt_err_cause(&err)};
-    end.is_out_cut = call->is_cut[PIPE_OUT];
+    end.is_out_truncated = call->is_truncated[PIPE_OUT];
     TT_IGNORE(tt_dir_remove_tree(call->dir, NULL)); /* in case the guard was killed */
     call->runner->call_count--;
     call->done(call->ctx, &end);
@@ -157,7 +157,7 @@ static void closed(uv_handle_t *handle)
 {
     struct tt_process_call *call = handle->data;
     if (--call->handle_count == 0) {
-        say(call);
+        complete(call);
     }
 }
 
@@ -176,20 +176,20 @@ static void close_all(struct tt_process_call *call)
 
 /* ---- output ---- */
 
-static void keep(struct tt_process_call *call, enum pipe_of which, size_t size)
+static void keep_output(struct tt_process_call *call, enum pipe_index which, size_t size)
 {
     struct tt_buf *text = &call->texts[which];
     text->len += size;
     if (text->len > 2 * call->output_size_max + READ_SIZE) { /* rarely, because it moves the data */
         tt_buf_consume(text, text->len - call->output_size_max);
-        call->is_cut[which] = true;
+        call->is_truncated[which] = true;
     }
 }
 
-static void give_room(uv_handle_t *handle, size_t wanted, uv_buf_t *ret)
+static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     struct tt_process_call *call = handle->data;
-    (void)wanted;
+    (void)suggested;
     char *at = tt_buf_reserve(&call->texts[(uv_pipe_t *)handle - call->pipes], READ_SIZE);
     TT_ASSERT(at != NULL); /* keep_output() leaves enough space */
     *ret = uv_buf_init(at, READ_SIZE);
@@ -198,19 +198,19 @@ static void give_room(uv_handle_t *handle, size_t wanted, uv_buf_t *ret)
 static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 {
     struct tt_process_call *call = stream->data;
-    enum pipe_of which = (enum pipe_of)((uv_pipe_t *)stream - call->pipes);
+    enum pipe_index which = (enum pipe_index)((uv_pipe_t *)stream - call->pipes);
     (void)buf;
     if (size > 0) {
-        keep(call, which, (size_t)size);
-        if (which == PIPE_OUT && call->heard != NULL) {
-            call->heard(call->ctx, tt_buf_view(&call->texts[which]));
+        keep_output(call, which, (size_t)size);
+        if (which == PIPE_OUT && call->on_output != NULL) {
+            call->on_output(call->ctx, tt_buf_view(&call->texts[which]));
         }
     } else if (size < 0) {
         (void)uv_read_stop(stream); /* EOF; wait for the guard to exit */
     }
 }
 
-static void drain(struct tt_process_call *call, enum pipe_of which)
+static void drain(struct tt_process_call *call, enum pipe_index which)
 {
     uv_os_fd_t fd;
     if (uv_fileno((uv_handle_t *)&call->pipes[which], &fd) != 0) {
@@ -223,11 +223,11 @@ static void drain(struct tt_process_call *call, enum pipe_of which)
         if (size <= 0) {
             return; /* empty or closed */
         }
-        keep(call, which, (size_t)size);
+        keep_output(call, which, (size_t)size);
     }
 }
 
-static void guard_ended(uv_process_t *guard, int64_t status, int signal)
+static void guard_exited(uv_process_t *guard, int64_t status, int signal)
 {
     struct tt_process_call *call = guard->data;
     (void)status; /* the report has the details */
@@ -267,7 +267,7 @@ static void send_input(struct tt_process_call *call, struct tt_str input)
 
 /* ---- starting ---- */
 
-static int make_dir(struct tt_process_call *call, const struct tt_process_request *request,
+static int create_dir(struct tt_process_call *call, const struct tt_process_request *request,
                     struct tt_err *err)
 {
     char *dir = tt_xasprintf("%s/tutti-program-XXXXXX", call->runner->dir);
@@ -291,10 +291,10 @@ static int make_dir(struct tt_process_call *call, const struct tt_process_reques
     return r;
 }
 
-static size_t count_words(const char *const *words)
+static size_t count_strings(const char *const *args)
 {
     size_t count = 0;
-    while (words != NULL && words[count] != NULL) {
+    while (args != NULL && args[count] != NULL) {
         count++;
     }
     return count;
@@ -302,17 +302,17 @@ static size_t count_words(const char *const *words)
 
 /* Copies the string pointers into a non-const array, as libuv requires. It does not modify the
  * strings. */
-static void put_words(char **to, const char *const *words, size_t count)
+static void copy_strings(char **to, const char *const *args, size_t count)
 {
     if (count > 0) {
-        memcpy(to, words, count * sizeof *to);
+        memcpy(to, args, count * sizeof *to);
     }
     to[count] = NULL;
 }
 
 /* Opens a real pipe, because a process cannot open /dev/stderr if that is one of libuv's socket
  * pairs. */
-static int open_pipe(struct tt_process_call *call, enum pipe_of which, uv_file *ret_theirs)
+static int open_pipe(struct tt_process_call *call, enum pipe_index which, uv_file *ret_child_fd)
 {
     uv_file ends[2];
     bool is_input = which == PIPE_IN;
@@ -320,25 +320,25 @@ static int open_pipe(struct tt_process_call *call, enum pipe_of which, uv_file *
     if (r != 0) {
         return r;
     }
-    *ret_theirs = ends[is_input ? 0 : 1];
+    *ret_child_fd = ends[is_input ? 0 : 1];
     r = uv_pipe_open(&call->pipes[which], ends[is_input ? 1 : 0]);
     TT_ASSERT(r == 0); /* cannot fail for a new pipe */
     return 0;
 }
 
-static int spawn_guard(struct tt_process_call *call, char **words, char **env)
+static int spawn_guard(struct tt_process_call *call, char **args, char **env)
 {
     uv_stdio_container_t stdio[PIPES];
     size_t opened = 0;
     int r = 0;
     while (r == 0 && opened < PIPES) {
         stdio[opened].flags = UV_INHERIT_FD;
-        r = open_pipe(call, (enum pipe_of)opened, &stdio[opened].data.fd);
+        r = open_pipe(call, (enum pipe_index)opened, &stdio[opened].data.fd);
         opened += r == 0;
     }
-    const uv_process_options_t options = {.exit_cb = guard_ended,
+    const uv_process_options_t options = {.exit_cb = guard_exited,
                                           .file = "/proc/self/exe",
-                                          .args = words,
+                                          .args = args,
                                           .env = env,
                                           .cwd = call->dir,
                                           .flags = UV_PROCESS_DETACHED,
@@ -363,17 +363,17 @@ static int spawn(struct tt_process_call *call, const struct tt_process_request *
     (void)snprintf(memory, sizeof memory, "%" PRIu64, request->memory_size_max);
     (void)snprintf(home, sizeof home, "HOME=%s", call->dir);
     (void)snprintf(tmp, sizeof tmp, "TMPDIR=%s", call->dir);
-    const char *const own_words[] = {"tuttid", "guard", call->dir, timeout, cpu, memory};
+    const char *const guard_args[] = {"tuttid", "guard", call->dir, timeout, cpu, memory};
     const char *const own_env[] = {
         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", home,
         tmp};
-    char *words[GUARD_WORDS + TT_PROCESS_WORDS_MAX + 1];
+    char *args[GUARD_ARGS + TT_PROCESS_ARGS_MAX + 1];
     char *env[OWN_ENV + TT_PROCESS_ENV_MAX + 1];
-    put_words(words, own_words, GUARD_WORDS);
-    put_words(words + GUARD_WORDS, request->argv, count_words(request->argv));
-    put_words(env, own_env, OWN_ENV);
-    put_words(env + OWN_ENV, request->env, count_words(request->env));
-    return spawn_guard(call, words, env);
+    copy_strings(args, guard_args, GUARD_ARGS);
+    copy_strings(args + GUARD_ARGS, request->argv, count_strings(request->argv));
+    copy_strings(env, own_env, OWN_ENV);
+    copy_strings(env + OWN_ENV, request->env, count_strings(request->env));
+    return spawn_guard(call, args, env);
 }
 
 static struct tt_process_call *new_call(struct tt_process_runner *runner,
@@ -381,7 +381,7 @@ static struct tt_process_call *new_call(struct tt_process_runner *runner,
 {
     struct tt_process_call *call = TT_NEW(struct tt_process_call);
     call->runner = runner;
-    call->heard = request->heard;
+    call->on_output = request->on_output;
     call->done = request->done;
     call->ctx = request->ctx;
     call->output_size_max = request->output_size_max;
@@ -409,8 +409,8 @@ int tt_process_start(struct tt_process_runner *runner, const struct tt_process_r
 {
     TT_ASSERT(request->done != NULL && request->timeout_ms > 0);
     TT_ASSERT(request->argv[0] != NULL && request->argv[0][0] == '/');
-    if (count_words(request->argv) > TT_PROCESS_WORDS_MAX ||
-        count_words(request->env) > TT_PROCESS_ENV_MAX ||
+    if (count_strings(request->argv) > TT_PROCESS_ARGS_MAX ||
+        count_strings(request->env) > TT_PROCESS_ENV_MAX ||
         request->file_count > TT_PROCESS_FILES_MAX) {
         return TT_FAIL(err, TT_EINVALID, "too many arguments, variables or files");
     }
@@ -418,7 +418,7 @@ int tt_process_start(struct tt_process_runner *runner, const struct tt_process_r
         return TT_FAIL(err, TT_EBUSY, "too many programs are running");
     }
     struct tt_process_call *call = new_call(runner, request);
-    int r = make_dir(call, request, err);
+    int r = create_dir(call, request, err);
     if (r != TT_OK) {
         call_free(call);
         return r;
@@ -432,7 +432,7 @@ int tt_process_start(struct tt_process_runner *runner, const struct tt_process_r
         close_all(call);
     } else {
         for (size_t i = PIPE_OUT; i < PIPES; i++) {
-            (void)uv_read_start((uv_stream_t *)&call->pipes[i], give_room, received);
+            (void)uv_read_start((uv_stream_t *)&call->pipes[i], alloc_buffer, received);
         }
         send_input(call, request->input);
     }

@@ -29,7 +29,7 @@
 #include "base/loop.h"
 #include "base/str.h"
 
-enum { TT_PROCESS_FILES_MAX = 32, TT_PROCESS_WORDS_MAX = 256, TT_PROCESS_ENV_MAX = 32 };
+enum { TT_PROCESS_FILES_MAX = 32, TT_PROCESS_ARGS_MAX = 256, TT_PROCESS_ENV_MAX = 32 };
 
 struct tt_process_file {
     const char *name;      /* a file name in the process's directory */
@@ -41,7 +41,7 @@ struct tt_process_end {
     int exit_status;     /* if code is TT_OK */
     struct tt_str out;   /* the tail of stdout */
     struct tt_str log;   /* the tail of stderr */
-    bool is_out_cut;     /* `out` is truncated */
+    bool is_out_truncated;     /* `out` is truncated */
     const char *message; /* the error, unless code is TT_OK */
 };
 
@@ -58,7 +58,7 @@ struct tt_process_request {
     uint64_t memory_size_max;            /* address space per process; 0: no limit */
     size_t output_size_max;              /* for each of `out` and `log` */
     /* Called with the accumulated stdout whenever the process writes more. May be NULL. */
-    void (*heard)(void *ctx, struct tt_str out);
+    void (*on_output)(void *ctx, struct tt_str out);
     void (*done)(void *ctx, const struct tt_process_end *end);
     void *ctx;                                                 /* must stay valid until done */
 };

@@ -15,7 +15,7 @@ enum {
     RUNNING_MAX = 16,
     SHARE_MAX = 8,
     STARTS_PER_S = 50,
-    ANSWER_SIZE_MAX = 64 << 10,
+    RESPONSE_SIZE_MAX = 64 << 10,
     REASON_SIZE_MAX = 400,
     FILES_MAX = 4,
 };
@@ -43,7 +43,7 @@ static int code_of(const struct tt_effect_call *call, int code)
     return code != TT_OK && call->is_repeated ? TT_ETIMEOUT : code;
 }
 
-static void refuse(struct tt_effect_call *call, const struct tt_err *err)
+static void reject(struct tt_effect_call *call, const struct tt_err *err)
 {
     const struct tt_effect_end end = {.code = code_of(call, err->code),
                                       .message = tt_str_c(tt_err_cause(err))};
@@ -62,15 +62,15 @@ static struct tt_str last_line(struct tt_str text)
     return tt_str_head(last, REASON_SIZE_MAX);
 }
 
-static bool is_answer(const struct work *work, const struct tt_process_end *end)
+static bool is_response(const struct work *work, const struct tt_process_end *end)
 {
     yyjson_doc *doc = NULL;
-    return end->code == TT_OK && !end->is_out_cut &&
+    return end->code == TT_OK && !end->is_out_truncated &&
            tt_json_read(work->call->arena, end->out, &doc, NULL) == TT_OK &&
            yyjson_is_obj(yyjson_doc_get_root(doc));
 }
 
-static int judge(const struct tt_process_end *end, bool has_answer, bool is_overdue,
+static int check_exit(const struct tt_process_end *end, bool has_response, bool is_overdue,
                  struct tt_err *err)
 {
     struct tt_str reason = last_line(end->log);
@@ -88,10 +88,10 @@ static int judge(const struct tt_process_end *end, bool has_answer, bool is_over
                               : TT_FAIL(err, TT_ETIMEOUT, "the program failed with status %d",
                                         end->exit_status);
     }
-    return has_answer ? TT_OK
+    return has_response ? TT_OK
                       : TT_FAIL(err, TT_ETIMEOUT,
                                 "the program did not write one JSON object of at most %d KiB",
-                                ANSWER_SIZE_MAX >> 10);
+                                RESPONSE_SIZE_MAX >> 10);
 }
 
 static void done(void *ctx, const struct tt_process_end *end)
@@ -99,13 +99,13 @@ static void done(void *ctx, const struct tt_process_end *end)
     struct work *work = ctx;
     struct tt_err err;
     tt_err_init(&err);
-    bool has_answer = is_answer(work, end);
-    int r = judge(end, has_answer, work->is_cancelled && end->code == TT_ETIMEOUT, &err);
-    struct tt_str nothing = end->code == TT_OK ? TT_STR("{}") : TT_STR_NONE; /* it exited by itself */
-    const struct tt_effect_end answer = {.code = code_of(work->call, r),
-                                         .result = has_answer ? end->out : nothing,
+    bool has_response = is_response(work, end);
+    int r = check_exit(end, has_response, work->is_cancelled && end->code == TT_ETIMEOUT, &err);
+    struct tt_str fallback = end->code == TT_OK ? TT_STR("{}") : TT_STR_NONE; /* it exited by itself */
+    const struct tt_effect_end outcome = {.code = code_of(work->call, r),
+                                         .result = has_response ? end->out : fallback,
                                          .message = tt_str_c(r ? tt_err_cause(&err) : "")};
-    tt_effect_done(work->call, &answer);
+    tt_effect_done(work->call, &outcome);
     tt_buf_fini(&work->input);
     tt_free(work);
 }
@@ -144,12 +144,12 @@ static int read_files(struct work *work, struct tt_err *err)
 static void start(struct tt_effector *base, struct tt_effect_call *call)
 {
     struct program_effector *self = TT_CONTAINER_OF(base, struct program_effector, base);
-    struct tt_str what = tt_json_get_str(call->request, "do");
+    struct tt_str verb = tt_json_get_str(call->request, "do");
     /* The stored verb of a refresh is "look", which is also the argument for older providers. */
     bool is_refresh =
-        tt_str_eq_c(what, "look") && yyjson_is_true(yyjson_obj_get(call->request, "refreshes"));
+        tt_str_eq_c(verb, "look") && yyjson_is_true(yyjson_obj_get(call->request, "refreshes"));
     const char *argument =
-        is_refresh ? "refresh" : tt_arena_strndup(call->arena, what.ptr, what.len);
+        is_refresh ? "refresh" : tt_arena_strndup(call->arena, verb.ptr, verb.len);
     struct tt_err err;
     tt_err_init(&err);
     struct work *work = TT_NEW(struct work);
@@ -170,13 +170,13 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
                                                    .file_count = work->file_count,
                                                    .input = tt_buf_view(&work->input),
                                                    .timeout_ms = UINT32_MAX, /* the dispatcher cancels it */
-                                                   .output_size_max = ANSWER_SIZE_MAX,
+                                                   .output_size_max = RESPONSE_SIZE_MAX,
                                                    .done = done,
                                                    .ctx = work};
         r = tt_process_start(self->runner, &request, &work->child, &err);
     }
     if (r != TT_OK) {
-        refuse(call, &err);
+        reject(call, &err);
         tt_buf_fini(&work->input);
         tt_free(work);
     }
@@ -208,7 +208,7 @@ struct tt_effector *tt_program_effector_new(const char *class, const struct tt_d
     self->dir = env->providers_dir;
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
-                                      .share_max = SHARE_MAX,
+                                      .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
                                       .open = open_effector,
                                       .start = start,

@@ -31,36 +31,36 @@ int record_set_read(struct tt_effect_call *call, const char *values, struct dns_
     return TT_OK;
 }
 
-bool record_set_fits(const struct dns_record_set *set, const struct dns_answer *there,
+bool record_set_matches(const struct dns_record_set *set, const struct dns_response *observed,
                      struct tt_arena *arena)
 {
-    struct dns_answer wanted = {.value_count = 0};
-    if (dns_values(set, arena, &wanted, NULL) != TT_OK ||
-        wanted.value_count != there->value_count ||
-        (there->value_count > 0 && there->ttl != set->ttl)) {
+    struct dns_response desired = {.value_count = 0};
+    if (dns_values(set, arena, &desired, NULL) != TT_OK ||
+        desired.value_count != observed->value_count ||
+        (observed->value_count > 0 && observed->ttl != set->ttl)) {
         return false;
     }
-    for (size_t i = 0; i < there->value_count; i++) {
-        if (!tt_str_eq(there->values[i], wanted.values[i])) {
+    for (size_t i = 0; i < observed->value_count; i++) {
+        if (!tt_str_eq(observed->values[i], desired.values[i])) {
             return false;
         }
     }
     return true;
 }
 
-void record_set_tell(const struct dns_record_set *set, const struct dns_answer *there,
+void record_set_write_result(const struct dns_record_set *set, const struct dns_response *observed,
                      struct tt_arena *arena, struct tt_buf *json)
 {
     struct tt_json_writer w;
-    struct dns_answer wanted = {.value_count = 0};
+    struct dns_response desired = {.value_count = 0};
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);
-    tt_json_strs(&w, "values", there->values, there->value_count);
-    tt_json_strs(&w, "rdata", there->rdata, there->rdata_count);
-    if (dns_values(set, arena, &wanted, NULL) == TT_OK) {
-        tt_json_strs(&w, "wanted", wanted.values, wanted.value_count);
+    tt_json_strs(&w, "values", observed->values, observed->value_count);
+    tt_json_strs(&w, "rdata", observed->rdata, observed->rdata_count);
+    if (dns_values(set, arena, &desired, NULL) == TT_OK) {
+        tt_json_strs(&w, "wanted", desired.values, desired.value_count);
     }
-    tt_json_u64(&w, "ttl", there->ttl);
-    tt_json_bool(&w, "matches", record_set_fits(set, there, arena));
+    tt_json_u64(&w, "ttl", observed->ttl);
+    tt_json_bool(&w, "matches", record_set_matches(set, observed, arena));
     tt_json_object_end(&w);
 }

@@ -13,12 +13,12 @@
 int record_set_read(struct tt_effect_call *call, const char *values, struct dns_record_set *ret,
                     struct tt_err *err) TT_MUST_USE;
 /* Reports whether the observed records match the set. */
-bool record_set_fits(const struct dns_record_set *set, const struct dns_answer *there,
+bool record_set_matches(const struct dns_record_set *set, const struct dns_response *observed,
                      struct tt_arena *arena);
 /* Writes the result of a refresh: {"values": [...], "rdata": [...], "ttl": 300, "wanted": [...],
  * "matches": true}. A write passes `rdata` back as `expected`. `wanted` holds the desired values in
  * canonical form, for comparison with `values`; it is absent if they are invalid. */
-void record_set_tell(const struct dns_record_set *set, const struct dns_answer *there,
+void record_set_write_result(const struct dns_record_set *set, const struct dns_response *observed,
                      struct tt_arena *arena, struct tt_buf *json);
 
 #endif

@@ -15,26 +15,26 @@
 
 #include "lib/json/json.h"
 
-enum { HOLD_SIGN_SIZE = 9 };
+enum { HOLD_CODE_SIZE = 9 };
 struct hold {
     struct tt_str site;        /* the site's name; borrowed */
-    uint32_t had;              /* works that the site has */
-    uint32_t lost;             /* those to be deleted, stopped or replaced */
-    uint32_t sum;              /* of the desired state; computed only if needed */
-    char sign[HOLD_SIGN_SIZE]; /* the checksum as text */
+    uint32_t total;              /* works that the site has */
+    uint32_t disrupted;             /* those to be deleted, stopped or replaced */
+    uint32_t checksum;              /* of the desired state; computed only if needed */
+    char code[HOLD_CODE_SIZE]; /* the checksum as text */
     bool is_held;              /* nothing is changed in this pass */
 };
 /* Reports whether updating a work's manifest from `before` to `now` would remove its last pods or a
  * resource of a Stack. */
-bool hold_ends(yyjson_val *before, yyjson_mut_val *now);
+bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether more than 10 works, and more than a quarter of all, are disrupted. */
 bool hold_is_mass(const struct hold *hold);
 /* Adds an item of the desired state to the checksum. The order matters. */
-void hold_want(struct hold *hold, struct tt_str what);
+void hold_add(struct hold *hold, struct tt_str item);
 /* Adds the names of a Stack's resources to the checksum. The rest may be secret, and the checksum
  * is public. */
-void hold_want_parts(struct hold *hold, yyjson_mut_val *stack);
+void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
 /* Finishes the checksum, and sets is_held unless it equals `confirmed`. */
-void hold_judge(struct hold *hold, struct tt_str confirmed);
+void hold_evaluate(struct hold *hold, struct tt_str confirmed);
 
 #endif

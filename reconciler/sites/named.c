@@ -8,11 +8,11 @@
 #include "model/schema/format.h"
 #include "model/stack/reference.h"
 
-enum { MADE_MAX = 65536 };
+enum { CREATED_MAX = 65536 };
 
 struct reader {
     struct tt_str ns;                /* of the Stack */
-    struct tt_map *made[2];          /* owned; names, indexed like data_kinds */
+    struct tt_map *created[2];          /* owned; names, indexed like data_kinds */
     const struct named_visit *visit; /* borrowed */
     struct tt_err *err;              /* may be NULL */
 };
@@ -21,57 +21,57 @@ static const struct {
 } data_kinds[2] = {{"ConfigMap", "configmaps"}, {"Secret", "secrets"}};
 
 /* Called for each value of a walk. */
-typedef int take_fn(struct reader *reader, yyjson_mut_val *val);
+typedef int value_fn(struct reader *reader, yyjson_mut_val *val);
 
-static bool is_elsewhere(const struct reader *reader, yyjson_mut_val *object)
+static bool is_other_namespace(const struct reader *reader, yyjson_mut_val *object)
 {
     struct tt_str ns = tt_json_mut_get_str(object, "metadata.namespace");
     return ns.len > 0 && !tt_str_eq(ns, reader->ns);
 }
 
 /* The document's depth bounds the recursion. */
-static int walk(struct reader *reader, yyjson_mut_val *val, take_fn *take)
+static int walk(struct reader *reader, yyjson_mut_val *val, value_fn *callback)
 {
     yyjson_mut_val *key, *item;
     size_t index, count;
-    int r = take(reader, val);
+    int r = callback(reader, val);
     if (yyjson_mut_is_arr(val)) {
         yyjson_mut_arr_foreach(val, index, count, item)
         {
-            r = r == TT_OK ? walk(reader, item, take) : r;
+            r = r == TT_OK ? walk(reader, item, callback) : r;
         }
     } else if (tt_str_eq_c(tt_json_mut_get_str(val, "kind"), "Stack") &&
-               is_elsewhere(reader, val)) {
-        r = r == TT_OK ? walk(reader, tt_json_mut_get(val, "spec.parameters"), take) : r;
+               is_other_namespace(reader, val)) {
+        r = r == TT_OK ? walk(reader, tt_json_mut_get(val, "spec.parameters"), callback) : r;
     } else {
         yyjson_mut_obj_foreach(val, index, count, key, item)
         {
-            r = r == TT_OK ? walk(reader, item, take) : r;
+            r = r == TT_OK ? walk(reader, item, callback) : r;
         }
     }
     return r;
 }
 
-static int note_made(struct reader *reader, yyjson_mut_val *val)
+static int record_created(struct reader *reader, yyjson_mut_val *val)
 {
     struct tt_str kind = tt_json_mut_get_str(val, "kind");
     struct tt_str name = tt_json_mut_get_str(val, "metadata.name");
     int r = TT_OK;
     for (size_t i = 0; name.len > 0 && i < 2; i++) {
-        if (tt_str_eq_c(kind, data_kinds[i].kind) && !is_elsewhere(reader, val)) {
-            r = tt_map_set(reader->made[i], name, reader, NULL);
+        if (tt_str_eq_c(kind, data_kinds[i].kind) && !is_other_namespace(reader, val)) {
+            r = tt_map_set(reader->created[i], name, reader, NULL);
         }
     }
     return r == TT_OK ? r : TT_FAIL(reader->err, TT_ETOOLARGE, "the Stack has too many ConfigMaps or Secrets");
 }
 
 /* Visits the name, unless it is not a valid object name. */
-static int tell(const struct named_visit *visit, const char *resource, struct tt_str name)
+static int visit_name(const struct named_visit *visit, const char *resource, struct tt_str name)
 {
     return format_dns1123_subdomain(name) == NULL ? visit->each(visit->ctx, resource, name) : TT_OK;
 }
 
-static int tell_reference(struct reader *reader, struct tt_str text)
+static int visit_reference(struct reader *reader, struct tt_str text)
 {
     struct tt_reference reference;
     int r = TT_OK;
@@ -79,22 +79,22 @@ static int tell_reference(struct reader *reader, struct tt_str text)
         return TT_OK;
     }
     for (size_t i = 0; r == TT_OK && i < 2; i++) {
-        bool is_meant = tt_str_eq_nocase(reference.type, tt_str_c(data_kinds[i].kind)) ||
+        bool matches = tt_str_eq_nocase(reference.type, tt_str_c(data_kinds[i].kind)) ||
                         tt_str_eq_nocase(reference.type, tt_str_c(data_kinds[i].plural));
-        if (is_meant && tt_map_get(reader->made[i], reference.name) == NULL) {
-            r = tell(reader->visit, data_kinds[i].plural, reference.name);
+        if (matches && tt_map_get(reader->created[i], reference.name) == NULL) {
+            r = visit_name(reader->visit, data_kinds[i].plural, reference.name);
         }
     }
     return r;
 }
 
-static int tell_text(struct reader *reader, yyjson_mut_val *val)
+static int visit_text(struct reader *reader, yyjson_mut_val *val)
 {
     struct tt_str rest = tt_json_mut_str_of(val), text;
-    enum tt_piece piece;
+    enum tt_segment segment;
     int r = TT_OK;
-    while (r == TT_OK && (piece = tt_piece_next(&rest, &text)) != TT_PIECE_END) {
-        r = piece == TT_PIECE_REFERENCE ? tell_reference(reader, text) : TT_OK;
+    while (r == TT_OK && (segment = tt_segment_next(&rest, &text)) != TT_SEGMENT_END) {
+        r = segment == TT_SEGMENT_REFERENCE ? visit_reference(reader, text) : TT_OK;
     }
     return r;
 }
@@ -102,15 +102,15 @@ static int tell_text(struct reader *reader, yyjson_mut_val *val)
 int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit, struct tt_err *err)
 {
     struct reader reader = {.ns = tt_json_mut_get_str(stack, "metadata.namespace"),
-                            .made = {tt_map_new(MADE_MAX, NULL), tt_map_new(MADE_MAX, NULL)},
+                            .created = {tt_map_new(CREATED_MAX, NULL), tt_map_new(CREATED_MAX, NULL)},
                             .visit = visit,
                             .err = err};
     yyjson_mut_val *resources = tt_json_mut_get(stack, "spec.resources");
-    int r = walk(&reader, resources, note_made);
-    r = r == TT_OK ? walk(&reader, resources, tell_text) : r;
-    r = r == TT_OK ? walk(&reader, tt_json_mut_get(stack, "spec.outputs"), tell_text) : r;
-    tt_map_free(reader.made[0]);
-    tt_map_free(reader.made[1]);
+    int r = walk(&reader, resources, record_created);
+    r = r == TT_OK ? walk(&reader, resources, visit_text) : r;
+    r = r == TT_OK ? walk(&reader, tt_json_mut_get(stack, "spec.outputs"), visit_text) : r;
+    tt_map_free(reader.created[0]);
+    tt_map_free(reader.created[1]);
     return r;
 }
 
@@ -132,10 +132,10 @@ static struct tt_str until_quote(struct tt_str text)
 
 /* Returns the string after a member's name, as in `": "payments"`. The result is empty if the value
  * is not a string or is known only at run time. */
-static struct tt_str value_of(struct tt_str text, bool *ret_is_open)
+static struct tt_str value_of(struct tt_str text, bool *ret_is_dynamic)
 {
     struct tt_str part = TT_STR_NONE;
-    *ret_is_open |= tt_str_starts(text, TT_STR(".$\""));
+    *ret_is_dynamic |= tt_str_starts(text, TT_STR(".$\""));
     if (!tt_str_starts(text, TT_STR("\"")) || !tt_str_cut(&text, '"', &part) ||
         !tt_str_cut(&text, '"', &part) || !tt_str_eq_c(tt_str_trim(part), ":")) {
         return TT_STR_NONE;
@@ -145,19 +145,19 @@ static struct tt_str value_of(struct tt_str text, bool *ret_is_open)
 
 /* Visits "payments" or "arn:...:connection/payments/...", parsed as in
  * reconciler/provider/http.c. */
-static int tell_connection(const struct named_visit *visit, struct tt_str text)
+static int visit_connection(const struct named_visit *visit, struct tt_str text)
 {
     struct tt_str name = text, part;
     if (tt_str_find(text, '/') >= 0) {
         (void)tt_str_cut(&text, '/', &part); /* known to contain a slash */
         (void)tt_str_cut(&text, '/', &name);
     }
-    return tell(visit, "secrets", name);
+    return visit_name(visit, "secrets", name);
 }
 
 /* Visits a function name such as "Charge_Card", with an optional qualifier. ARNs have their own
  * marker. */
-static int tell_function(const struct named_visit *visit, struct tt_str text)
+static int visit_function(const struct named_visit *visit, struct tt_str text)
 {
     char object[TT_FUNCTION_NAME_SIZE];
     struct tt_str name = TT_STR_NONE;
@@ -165,12 +165,12 @@ static int tell_function(const struct named_visit *visit, struct tt_str text)
     if (is_arn || !tt_str_cut(&text, ':', &name) || !tt_workflow_function(name, object)) {
         return TT_OK;
     }
-    return tell(visit, "functions", tt_str_c(object));
+    return visit_name(visit, "functions", tt_str_c(object));
 }
 
-int named_by_machine(yyjson_mut_val *machine, const struct named_visit *visit, bool *ret_is_open)
+int named_by_state_machine(yyjson_mut_val *machine, const struct named_visit *visit, bool *ret_is_dynamic)
 {
-    bool is_open = false;
+    bool is_dynamic = false;
     int r = TT_OK;
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
         struct tt_str rest = tt_json_mut_get_str(machine, "spec.definition"), name;
@@ -180,12 +180,12 @@ int named_by_machine(yyjson_mut_val *machine, const struct named_visit *visit, b
             rest = tt_str_skip(rest, (size_t)at + mark.len);
             /* A member's value ends before the next marker. ARNs can repeat without a quote, so
              * that scan is bounded. */
-            name = marks[i].is_member ? value_of(rest, &is_open)
+            name = marks[i].is_member ? value_of(rest, &is_dynamic)
                                       : until_quote(tt_str_head(rest, TT_FUNCTION_NAME_SIZE));
-            r = strcmp(marks[i].resource, "secrets") == 0 ? tell_connection(visit, name)
-                                                          : tell_function(visit, name);
+            r = strcmp(marks[i].resource, "secrets") == 0 ? visit_connection(visit, name)
+                                                          : visit_function(visit, name);
         }
     }
-    *ret_is_open = is_open;
+    *ret_is_dynamic = is_dynamic;
     return r;
 }

@@ -11,9 +11,9 @@
 
 enum {
     PLACEMENTS_MAX = 1 << 16,
-    SIGN_SIZE_MAX = 64 << 10,
-    GATHER_MS = 500, /* batches site reports: each pass checks everything */
-    PAUSE_MS_MAX = 50,
+    SIGNATURE_SIZE_MAX = 64 << 10,
+    BATCH_MS = 500, /* batches site reports: each pass checks everything */
+    DELAY_MS_MAX = 50,
 };
 #define GROUP "site.tutti.dev"
 #define ALL   TT_STR("*") /* index key that no namespace can have */
@@ -23,11 +23,11 @@ struct placement_controller {
     /* Owned. Maps a namespace to its Placements, and ALL to the "namespace/name" of every
      * Placement. */
     struct tt_index *placements;
-    struct placement_memory memory; /* `settled` is owned */
-    uint64_t pause_ms;              /* delay for batching changes */
+    struct placement_cache cache; /* `settled` is owned */
+    uint64_t delay_ms;              /* delay for batching changes */
 };
 
-static void wake(void *ctx, struct tt_str key)
+static void enqueue_namespace(void *ctx, struct tt_str key)
 {
     struct tt_str ns, name;
     if (tt_object_key_split(key, &ns, &name)) {
@@ -35,7 +35,7 @@ static void wake(void *ctx, struct tt_str key)
     }
 }
 
-static void see(void *ctx, struct tt_str key)
+static void set_found(void *ctx, struct tt_str key)
 {
     (void)key; /* only existence matters */
     *(bool *)ctx = true;
@@ -43,37 +43,37 @@ static void see(void *ctx, struct tt_str key)
 
 /* Writes the parts of a Site that affect placement: its readiness, labels and annotations
  * (confirmations). */
-static void sign(struct tt_observer *observer, const struct tt_item *item, struct tt_buf *buf)
+static void write_signature(struct tt_observer *observer, const struct tt_item *item, struct tt_buf *buf)
 {
     struct tt_view view;
-    tt_buf_init(buf, SIGN_SIZE_MAX);
+    tt_buf_init(buf, SIGNATURE_SIZE_MAX);
     if (tt_observe_view(observer, item, &view)) {
         yyjson_val *labels = tt_json_get(view.root, "metadata.labels");
-        yyjson_val *marks = tt_json_get(view.root, "metadata.annotations");
+        yyjson_val *annotations = tt_json_get(view.root, "metadata.annotations");
         tt_buf_c(buf, tt_view_is_deleting(&view)                     ? "-"
                       : tt_view_condition_true(&view, "Ready", NULL) ? "+"
                                                                      : "?");
         if (labels != NULL) {
             tt_json_write(buf, labels);
         }
-        if (marks != NULL) {
-            tt_json_write(buf, marks);
+        if (annotations != NULL) {
+            tt_json_write(buf, annotations);
         }
     }
 }
 
-static bool is_another_site(const struct tt_change *change, struct tt_observer *observer)
+static bool has_site_changed(const struct tt_change *change, struct tt_observer *observer)
 {
     TT_AUTO_BUF struct tt_buf now;
     TT_AUTO_BUF struct tt_buf before;
-    sign(observer, change->item, &now);
-    sign(observer, change->prev, &before);
+    write_signature(observer, change->item, &now);
+    write_signature(observer, change->prev, &before);
     return !tt_str_eq(tt_buf_view(&now), tt_buf_view(&before));
 }
 
 /* Reports whether the spec or the deletion state has changed. Status changes come from this
  * controller and need no immediate pass. */
-static bool is_another_wish(const struct tt_change *change, struct tt_observer *observer)
+static bool has_spec_changed(const struct tt_change *change, struct tt_observer *observer)
 {
     struct tt_view now, before;
     return !tt_observe_view(observer, change->item, &now) ||
@@ -95,7 +95,7 @@ static void observe_placement(struct placement_controller *self, const struct tt
         tt_index_remove(self->placements, ref->ns, ref->name);
         tt_index_remove(self->placements, ALL, tt_buf_view(&key));
     }
-    tt_observe_add(observer, ref->ns, is_another_wish(change, observer) ? 0 : GATHER_MS);
+    tt_observe_add(observer, ref->ns, has_spec_changed(change, observer) ? 0 : BATCH_MS);
 }
 
 /* Enqueues the source namespace, which prefixes the Delivery's name. The delay affects only
@@ -104,11 +104,11 @@ static void observe_delivery(struct placement_controller *self, const struct tt_
                              const struct tt_object_ref *ref, struct tt_observer *observer)
 {
     if (change->item == NULL && change->prev != NULL) {
-        settled_forget(self->memory.settled, change->prev->key);
+        settled_remove(self->cache.settled, change->prev->key);
     }
     struct tt_str rest = ref->name, ns;
     if (tt_str_cut(&rest, '.', &ns) && ns.len > 0 && rest.len > 0) {
-        tt_observe_add(observer, ns, GATHER_MS);
+        tt_observe_add(observer, ns, BATCH_MS);
     }
 }
 
@@ -117,20 +117,20 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
     const struct tt_placed *placed = tt_placed_plural(ref->resource);
-    bool is_ours = tt_str_eq_c(ref->group, GROUP), is_placed = false;
-    if (is_ours && tt_str_eq_c(ref->resource, "placements")) {
+    bool is_site_group = tt_str_eq_c(ref->group, GROUP), is_placed = false;
+    if (is_site_group && tt_str_eq_c(ref->resource, "placements")) {
         observe_placement(self, change, ref, observer);
-    } else if (is_ours && tt_str_eq_c(ref->resource, "deliveries")) {
+    } else if (is_site_group && tt_str_eq_c(ref->resource, "deliveries")) {
         observe_delivery(self, change, ref, observer);
-    } else if ((is_ours && tt_str_eq_c(ref->resource, "sites") &&
-                is_another_site(change, observer)) ||
+    } else if ((is_site_group && tt_str_eq_c(ref->resource, "sites") &&
+                has_site_changed(change, observer)) ||
                (tt_str_eq_c(ref->resource, "namespaces") &&
                 tt_str_starts(ref->name, TT_STR(TT_SITE_NAMESPACE)))) {
-        tt_index_each(self->placements, ALL, wake, observer);
+        tt_index_each(self->placements, ALL, enqueue_namespace, observer);
     } else if (placed != NULL && tt_str_eq_c(ref->group, placed->group)) {
-        tt_index_each(self->placements, ref->ns, see, &is_placed);
+        tt_index_each(self->placements, ref->ns, set_found, &is_placed);
         if (is_placed) {
-            tt_observe_add(observer, ref->ns, self->pause_ms);
+            tt_observe_add(observer, ref->ns, self->delay_ms);
         }
     }
 }
@@ -140,38 +140,38 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
                                struct tt_err *err)
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
-    struct placement_memory *memory = &self->memory;
-    memory->since_ms = memory->since_ms > 0 ? memory->since_ms : pass->now_ms;
-    int r = placement_reconcile(memory, pass, key, err);
+    struct placement_cache *cache = &self->cache;
+    cache->since_ms = cache->since_ms > 0 ? cache->since_ms : pass->now_ms;
+    int r = placement_reconcile(cache, pass, key, err);
     /* A change to many sites is often followed by others. Delaying those lets each site apply them
      * in one commit. The last pass of a series writes little, which shortens the delay again. */
-    self->pause_ms = tt_u64_min(pass->write_count, PAUSE_MS_MAX);
+    self->delay_ms = tt_u64_min(pass->write_count, DELAY_MS_MAX);
     return r;
 }
 
-static void remember(struct placement_controller *self)
+static void init_caches(struct placement_controller *self)
 {
     self->placements = tt_index_new("Placements", PLACEMENTS_MAX);
-    self->memory = (struct placement_memory){.settled = settled_new()};
+    self->cache = (struct placement_cache){.settled = settled_new()};
 }
 
-static void forget(struct placement_controller *self)
+static void free_caches(struct placement_controller *self)
 {
     tt_index_free(self->placements);
-    settled_free(self->memory.settled);
+    settled_free(self->cache.settled);
 }
 
 static void placement_reset(struct tt_controller *base)
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
-    forget(self);
-    remember(self);
+    free_caches(self);
+    init_caches(self);
 }
 
 static void placement_free(struct tt_controller *base)
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
-    forget(self);
+    free_caches(self);
     tt_free(self);
 }
 
@@ -188,6 +188,6 @@ struct tt_controller *tt_placement_controller_new(void)
 {
     struct placement_controller *self = TT_NEW(struct placement_controller);
     tt_controller_init(&self->base, &declaration);
-    remember(self);
+    init_caches(self);
     return &self->base;
 }

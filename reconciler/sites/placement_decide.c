@@ -28,27 +28,27 @@
 
 /* A selected site and its assignment for one workload. */
 struct candidate {
-    struct placement_standing standing; /* zero unless it was requested */
-    bool is_others;                     /* an earlier Placement has claimed it here */
+    struct placement_site_state state; /* zero unless it was requested */
+    bool is_claimed;                     /* an earlier Placement has claimed it here */
     bool is_running;                    /* the site runs a share */
-    size_t place;                       /* its order among the running sites */
+    size_t rank;                       /* its order among the running sites */
     int64_t replicas;                   /* assigned replicas */
 };
 struct decider {
     const struct placement_input *in; /* borrowed */
-    struct placement_wishes wishes;   /* the result so far */
+    struct placement_bindings bindings;   /* the result so far */
     struct tt_map *seen;              /* owned; the key_of keys of the bindings */
     struct tt_buf key;                /* owned; buffer of key_of */
     yyjson_val *placement;            /* the current Placement */
     size_t placement_index;
-    yyjson_val **chosen;              /* its selected sites */
+    yyjson_val **selected;              /* its selected sites */
     size_t *waves;                    /* by index of selected */
-    size_t *places;                   /* by index of selected: index in in->sites */
-    tt_i128 *taken;                   /* by site: CPU of assigned pods not yet running */
+    size_t *site_indexes;                   /* by index of selected: index in in->sites */
+    tt_i128 *reserved;                   /* by site: CPU of assigned pods not yet running */
     size_t wave;                      /* of the current site */
     bool is_lost;                     /* the current site is lost */
-    bool is_spared;                   /* the current site has no replicas, but others do */
-    size_t chosen_count;
+    bool has_no_share;                   /* the current site has no replicas, but others do */
+    size_t selected_count;
     struct candidate *candidates;     /* by index of selected, for the current workload */
     size_t running_count;             /* candidates that run a share */
     struct tt_err *err;               /* may be NULL */
@@ -76,7 +76,7 @@ static int selects(struct tt_arena *arena, yyjson_val *selector, yyjson_val *obj
     return r;
 }
 
-bool placement_takes(yyjson_val *placement, const struct tt_placed *placed)
+bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed)
 {
     yyjson_val *kinds = tt_json_get(placement, "spec.kinds");
     yyjson_val *kind;
@@ -92,31 +92,31 @@ bool placement_takes(yyjson_val *placement, const struct tt_placed *placed)
 
 /* Reports whether spec.siteNames allows the site. The author was authorized for those names only
  * (api/admission/plugins/placement.c), so later label changes must not add sites. */
-static bool is_within_reach(yyjson_val *placement, yyjson_val *site)
+static bool is_site_allowed(yyjson_val *placement, yyjson_val *site)
 {
     yyjson_val *names = tt_json_get(placement, "spec.siteNames"), *name;
-    struct tt_str wanted = name_of(site);
+    struct tt_str site_name = name_of(site);
     size_t index, count;
     yyjson_arr_foreach(names, index, count, name)
     {
-        if (tt_str_eq(tt_json_str_of(name), wanted)) {
+        if (tt_str_eq(tt_json_str_of(name), site_name)) {
             return true;
         }
     }
     return yyjson_arr_size(names) == 0;
 }
 
-int placement_chooses(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
-                      bool *ret_chooses, struct tt_err *err)
+int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
+                      bool *ret_selects, struct tt_err *err)
 {
-    int r = selects(arena, tt_json_get(placement, "spec.sites"), site, ret_chooses, err);
+    int r = selects(arena, tt_json_get(placement, "spec.sites"), site, ret_selects, err);
     if (r == TT_OK) {
-        *ret_chooses = *ret_chooses && is_within_reach(placement, site);
+        *ret_selects = *ret_selects && is_site_allowed(placement, site);
     }
     return r;
 }
 
-bool placement_leaves_replicas(yyjson_val *local)
+bool placement_has_local_replicas(yyjson_val *local)
 {
     yyjson_val *field;
     size_t index, count;
@@ -140,7 +140,7 @@ static struct tt_str key_of(struct decider *decider, yyjson_val *site, const cha
     return tt_buf_view(&decider->key);
 }
 
-static bool is_wished(struct decider *decider, yyjson_val *site, const char *resource,
+static bool is_bound(struct decider *decider, yyjson_val *site, const char *resource,
                       struct tt_str name)
 {
     return tt_map_get(decider->seen, key_of(decider, site, resource, name)) != NULL;
@@ -149,24 +149,24 @@ static bool is_wished(struct decider *decider, yyjson_val *site, const char *res
 static int add(struct decider *decider, yyjson_val *site, const char *resource, struct tt_str name,
                yyjson_mut_val *object)
 {
-    if (name.len == 0 || is_wished(decider, site, resource, name)) {
+    if (name.len == 0 || is_bound(decider, site, resource, name)) {
         return TT_OK;
     }
-    if (!tt_buf_ok(&decider->key) || decider->wishes.count == PLACEMENT_WISHES_MAX) {
+    if (!tt_buf_ok(&decider->key) || decider->bindings.count == PLACEMENT_BINDINGS_MAX) {
         return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
-    decider->wishes.items[decider->wishes.count++] =
-        (struct placement_wish){.site = name_of(site),
+    decider->bindings.items[decider->bindings.count++] =
+        (struct placement_binding){.site = name_of(site),
                                 .resource = resource,
                                 .name = name,
                                 .placement = decider->placement_index,
                                 .wave = decider->wave,
                                 .is_lost = decider->is_lost,
-                                .is_left = decider->is_lost && decider->running_count == 0,
-                                .is_spared = decider->is_spared,
+                                .is_stranded = decider->is_lost && decider->running_count == 0,
+                                .has_no_share = decider->has_no_share,
                                 .object = object};
-    decider->wishes.has_stacks |= strcmp(resource, "stacks") == 0;
-    decider->wishes.wave_count = tt_size_max(decider->wishes.wave_count, decider->wave + 1);
+    decider->bindings.has_stacks |= strcmp(resource, "stacks") == 0;
+    decider->bindings.wave_count = tt_size_max(decider->bindings.wave_count, decider->wave + 1);
     return tt_map_set(decider->seen, tt_buf_view(&decider->key), decider, decider->err);
 }
 
@@ -233,7 +233,7 @@ static int add_pull_secrets(struct decider *decider, yyjson_val *site, yyjson_mu
 
 static bool is_history(struct tt_str annotation)
 {
-    return tt_str_eq_c(annotation, TT_LAST_APPLIED) || tt_str_eq_c(annotation, TT_STACK_MARK) ||
+    return tt_str_eq_c(annotation, TT_LAST_APPLIED) || tt_str_eq_c(annotation, TT_STACK_ANNOTATION) ||
            tt_str_starts(annotation, TT_STR("deployment.kubernetes.io/"));
 }
 
@@ -267,7 +267,7 @@ static bool copy_members(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_val *fr
 
 /* Removes fields that apply only to the hub. Each cluster allocates its own Service IPs, except for
  * "None". A Stack that should run only at sites is suspended at the hub. */
-static void drop_own(yyjson_mut_val *manifest)
+static void drop_hub_fields(yyjson_mut_val *manifest)
 {
     if (tt_str_eq_c(tt_json_mut_get_str(manifest, "kind"), "Stack")) {
         (void)tt_json_remove_path(manifest, "spec.suspend"); /* may be absent */
@@ -291,16 +291,16 @@ yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object)
               copy_annotations(doc, metadata, yyjson_obj_get(from, "annotations")) &&
               tt_json_put(doc, manifest, TT_STR("metadata"), metadata);
     if (ok) {
-        drop_own(manifest);
+        drop_hub_fields(manifest);
     }
     return ok ? manifest : NULL;
 }
 
 /* Returns the desired replicas: the total if Divided, per site if Duplicated. */
-static int64_t all_replicas(const struct decider *decider, yyjson_val *work)
+static int64_t desired_replicas(const struct decider *decider, yyjson_val *workload)
 {
     return tt_json_get_i64(decider->placement, "spec.replicas",
-                           tt_json_get_i64(work, "spec.replicas", 1));
+                           tt_json_get_i64(workload, "spec.replicas", 1));
 }
 
 static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest)
@@ -313,10 +313,10 @@ static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_
     size_t index, count;
     yyjson_arr_foreach(tt_json_get(decider->placement, "spec.overrides"), index, count, change)
     {
-        bool is_meant = false;
-        int r = selects(decider->in->arena, yyjson_obj_get(change, "sites"), site, &is_meant,
+        bool matches = false;
+        int r = selects(decider->in->arena, yyjson_obj_get(change, "sites"), site, &matches,
                         decider->err);
-        if (r == TT_OK && is_meant) {
+        if (r == TT_OK && matches) {
             yyjson_mut_val *patch = yyjson_mut_obj(doc);
             yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(change, "spec"));
             r = patch != NULL && spec != NULL && tt_json_put(doc, patch, TT_STR("spec"), spec)
@@ -334,32 +334,32 @@ static int override(const struct decider *decider, yyjson_val *site, yyjson_mut_
 
 /* Reserves the CPU of newly assigned pods, which the sites' reported capacity does not reflect
  * yet. */
-static void take_room(struct decider *decider, yyjson_val *work)
+static void reserve_cpu(struct decider *decider, yyjson_val *workload)
 {
     struct tt_quantity one;
-    bool says =
-        tt_pod_amount(tt_json_get(work, "spec.template.spec"), "requests", TT_STR("cpu"), &one);
-    tt_i128 cpu = !says ? CPU_DEFAULT : one.nano < CPU_MAX ? one.nano : CPU_MAX;
-    for (size_t i = 0; i < decider->chosen_count; i++) {
+    bool has_request =
+        tt_pod_amount(tt_json_get(workload, "spec.template.spec"), "requests", TT_STR("cpu"), &one);
+    tt_i128 cpu = !has_request ? CPU_DEFAULT : one.nano < CPU_MAX ? one.nano : CPU_MAX;
+    for (size_t i = 0; i < decider->selected_count; i++) {
         const struct candidate *site = &decider->candidates[i];
-        int64_t more = site->is_running ? site->replicas - site->standing.ready : 0;
-        decider->taken[decider->places[i]] += more > 0 ? cpu * more : 0;
+        int64_t more = site->is_running ? site->replicas - site->state.ready : 0;
+        decider->reserved[decider->site_indexes[i]] += more > 0 ? cpu * more : 0;
     }
 }
 
-static void leave_room(const struct decider *decider, size_t at, struct placement_standing *site)
+static void subtract_reserved(const struct decider *decider, size_t at, struct placement_site_state *site)
 {
-    tt_i128 rest = site->merit - decider->taken[decider->places[at]];
+    tt_i128 rest = site->score - decider->reserved[decider->site_indexes[at]];
     if (tt_str_eq_c(tt_json_get_str(decider->placement, "spec.prefer"), "Capacity")) {
-        site->merit = rest > -INT64_MAX ? (int64_t)rest : -INT64_MAX;
+        site->score = rest > -INT64_MAX ? (int64_t)rest : -INT64_MAX;
     }
 }
 
-static bool is_before(const struct placement_standing *a, const struct placement_standing *b)
+static bool is_before(const struct placement_site_state *a, const struct placement_site_state *b)
 {
-    return a->has_it != b->has_it ? a->has_it
-           : a->has_it            ? a->since_ms < b->since_ms
-                                  : a->merit > b->merit;
+    return a->is_assigned != b->is_assigned ? a->is_assigned
+           : a->is_assigned            ? a->since_ms < b->since_ms
+                                  : a->score > b->score;
 }
 
 /* Returns the best site that is not running, claimed or lost, or NULL. Ties go to the first by
@@ -367,10 +367,10 @@ static bool is_before(const struct placement_standing *a, const struct placement
 static struct candidate *next_site(const struct decider *decider)
 {
     struct candidate *best = NULL;
-    for (size_t i = 0; i < decider->chosen_count; i++) {
+    for (size_t i = 0; i < decider->selected_count; i++) {
         struct candidate *site = &decider->candidates[i];
-        if (!site->is_running && !site->is_others && !site->standing.is_lost &&
-            (best == NULL || is_before(&site->standing, &best->standing))) {
+        if (!site->is_running && !site->is_claimed && !site->state.is_lost &&
+            (best == NULL || is_before(&site->state, &best->state))) {
             best = site;
         }
     }
@@ -379,28 +379,28 @@ static struct candidate *next_site(const struct decider *decider)
 
 /* Returns the site offset at which extra replicas start, derived from the workload's name, so that
  * they do not all go to the first sites. */
-static size_t turn_of(yyjson_val *work)
+static size_t offset_of(yyjson_val *workload)
 {
-    struct tt_str name = name_of(work);
-    size_t turn = 0;
+    struct tt_str name = name_of(workload);
+    size_t offset = 0;
     for (size_t i = 0; i < name.len; i++) {
-        turn += (unsigned char)name.ptr[i];
+        offset += (unsigned char)name.ptr[i];
     }
-    return turn;
+    return offset;
 }
 
 /* Marks the best `desired` sites that are not lost as running. */
-static void choose_running(struct decider *decider, int64_t wanted)
+static void choose_running(struct decider *decider, int64_t desired)
 {
     struct candidate *site = NULL;
-    bool are_all = wanted >= (int64_t)decider->chosen_count;
-    while (!are_all && wanted-- > 0 && (site = next_site(decider)) != NULL) {
+    bool are_all = desired >= (int64_t)decider->selected_count;
+    while (!are_all && desired-- > 0 && (site = next_site(decider)) != NULL) {
         site->is_running = true;
     }
     decider->running_count = 0;
-    for (size_t i = 0; i < decider->chosen_count; i++) {
+    for (size_t i = 0; i < decider->selected_count; i++) {
         site = &decider->candidates[i];
-        site->is_running |= are_all && !site->is_others && !site->standing.is_lost;
+        site->is_running |= are_all && !site->is_claimed && !site->state.is_lost;
         decider->running_count += site->is_running;
     }
 }
@@ -410,59 +410,59 @@ static bool is_divided(const struct decider *decider)
     return tt_str_eq_c(tt_json_get_str(decider->placement, "spec.spread"), "Divided");
 }
 
-static int64_t part_of(const struct decider *decider, int64_t all, const struct candidate *site)
+static int64_t share_of(const struct decider *decider, int64_t all, const struct candidate *site)
 {
     int64_t sites = (int64_t)decider->running_count;
-    return !site->is_running      ? site->standing.replicas
+    return !site->is_running      ? site->state.replicas
            : !is_divided(decider) ? all
-                                  : all / sites + ((int64_t)site->place < all % sites ? 1 : 0);
+                                  : all / sites + ((int64_t)site->rank < all % sites ? 1 : 0);
 }
 
 /* Keeps a site's surplus replicas until the other sites' pods are ready, because a new site may be
  * unable to run any. */
 static void keep_until_ready(struct decider *decider)
 {
-    int64_t open = 0;
-    for (size_t i = 0; i < decider->chosen_count; i++) {
+    int64_t pending = 0;
+    for (size_t i = 0; i < decider->selected_count; i++) {
         const struct candidate *site = &decider->candidates[i];
-        int64_t less = site->replicas - site->standing.ready;
-        bool is_open = !site->standing.is_settled || site->replicas > site->standing.replicas;
-        open += site->is_running && is_open && less > 0 ? less : 0;
+        int64_t less = site->replicas - site->state.ready;
+        bool is_pending = !site->state.is_settled || site->replicas > site->state.replicas;
+        pending += site->is_running && is_pending && less > 0 ? less : 0;
     }
-    for (size_t i = 0; i < decider->chosen_count && open > 0; i++) {
+    for (size_t i = 0; i < decider->selected_count && pending > 0; i++) {
         struct candidate *site = &decider->candidates[i];
-        int64_t more = site->is_running ? site->standing.ready - site->replicas : 0;
-        more = more < open ? more : open;
+        int64_t more = site->is_running ? site->state.ready - site->replicas : 0;
+        more = more < pending ? more : pending;
         if (more > 0) {
             site->replicas += more;
-            open -= more;
+            pending -= more;
         }
     }
 }
 
 /* Orders the sites for extra replicas: those that already have one come first, then the others from
  * `offset`. */
-static void order_places(struct decider *decider, int64_t all, size_t turn)
+static void rank_sites(struct decider *decider, int64_t all, size_t offset)
 {
     int64_t sites = (int64_t)decider->running_count;
-    size_t place = 0;
+    size_t rank = 0;
     for (int round = 0; round < 2 && sites > 0; round++) {
-        for (size_t i = 0; i < decider->chosen_count; i++) {
-            struct candidate *site = &decider->candidates[(turn + i) % decider->chosen_count];
-            bool has_more = site->standing.has_it && site->standing.replicas > all / sites;
+        for (size_t i = 0; i < decider->selected_count; i++) {
+            struct candidate *site = &decider->candidates[(offset + i) % decider->selected_count];
+            bool has_more = site->state.is_assigned && site->state.replicas > all / sites;
             if (site->is_running && has_more == (round == 0)) {
-                site->place = place++;
+                site->rank = rank++;
             }
         }
     }
 }
 
-static void divide(struct decider *decider, yyjson_val *work)
+static void divide(struct decider *decider, yyjson_val *workload)
 {
-    int64_t all = all_replicas(decider, work);
-    order_places(decider, all, turn_of(work));
-    for (size_t i = 0; i < decider->chosen_count; i++) {
-        decider->candidates[i].replicas = part_of(decider, all, &decider->candidates[i]);
+    int64_t all = desired_replicas(decider, workload);
+    rank_sites(decider, all, offset_of(workload));
+    for (size_t i = 0; i < decider->selected_count; i++) {
+        decider->candidates[i].replicas = share_of(decider, all, &decider->candidates[i]);
     }
     if (is_divided(decider)) {
         keep_until_ready(decider);
@@ -470,42 +470,42 @@ static void divide(struct decider *decider, yyjson_val *work)
 }
 
 /* Converts the error of an input callback. */
-static int cannot_ask(const struct decider *decider, int r)
+static int input_error(const struct decider *decider, int r)
 {
     return r == TT_EUNAVAILABLE ? TT_FAIL(decider->err, r, "cannot decrypt a Delivery")
            : r == TT_OK         ? r
                                 : TT_TOO_LARGE(decider->err, "the namespace's placement data");
 }
 
-static int share(struct decider *decider, yyjson_val *work)
+static int assign_replicas(struct decider *decider, yyjson_val *workload)
 {
     const struct placement_input *in = decider->in;
-    int64_t wanted = tt_json_get_i64(decider->placement, "spec.count", INT64_MAX);
-    bool is_asked = wanted != INT64_MAX || is_divided(decider) ||
+    int64_t desired = tt_json_get_i64(decider->placement, "spec.count", INT64_MAX);
+    bool needs_state = desired != INT64_MAX || is_divided(decider) ||
                     tt_json_get(decider->placement, "spec.failover") != NULL;
-    const char *resource = placed_of(work)->plural;
+    const char *resource = placed_of(workload)->plural;
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < decider->chosen_count; i++) {
+    for (size_t i = 0; r == TT_OK && i < decider->selected_count; i++) {
         struct candidate *site = &decider->candidates[i];
         *site = (struct candidate){
-            .is_others = is_wished(decider, decider->chosen[i], resource, name_of(work))};
-        r = is_asked && !site->is_others
-                ? in->stand(in->ctx, decider->placement, decider->chosen[i], work, &site->standing)
+            .is_claimed = is_bound(decider, decider->selected[i], resource, name_of(workload))};
+        r = needs_state && !site->is_claimed
+                ? in->site_state(in->ctx, decider->placement, decider->selected[i], workload, &site->state)
                 : TT_OK;
-        leave_room(decider, i, &site->standing);
+        subtract_reserved(decider, i, &site->state);
     }
-    choose_running(decider, wanted);
-    divide(decider, work);
-    if (is_asked) {
-        take_room(decider, work);
+    choose_running(decider, desired);
+    divide(decider, workload);
+    if (needs_state) {
+        reserve_cpu(decider, workload);
     }
-    return cannot_ask(decider, r);
+    return input_error(decider, r);
 }
 
 /* ---- the decision ---- */
 
 /* Adds the pods' dependencies and a StatefulSet's governing Service. */
-static int add_named_by_pods(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest)
+static int add_pod_dependencies(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest)
 {
     yyjson_mut_val *pod = tt_json_mut_get(manifest, "spec.template.spec");
     int r = add_references(decider, site, pod);
@@ -516,7 +516,7 @@ static int add_named_by_pods(struct decider *decider, yyjson_val *site, yyjson_m
 }
 
 /* Context for named_visit. */
-struct naming {
+struct dependency_ctx {
     struct decider *decider; /* borrowed */
     yyjson_val *site;        /* receives the dependencies */
 };
@@ -533,7 +533,7 @@ static int add_function(struct decider *decider, yyjson_val *site, struct tt_str
 {
     const struct placement_input *in = decider->in;
     *ret_is_missing = false;
-    if (is_wished(decider, site, "functions", name)) {
+    if (is_bound(decider, site, "functions", name)) {
         return TT_OK; /* including its Secret */
     }
     /* The name was derived from the definition and is temporary, so copy it. */
@@ -548,58 +548,58 @@ static int add_function(struct decider *decider, yyjson_val *site, struct tt_str
         function != NULL ? tt_json_get_str(*function, "spec.secret") : TT_STR_NONE;
     *ret_is_missing = function == NULL;
     if (r == TT_OK && function == NULL) {
-        r = cannot_ask(decider, in->told_secret(in->ctx, site, name, &secret));
+        r = input_error(decider, in->delivered_secret(in->ctx, site, name, &secret));
     }
     return r == TT_OK ? add(decider, site, "secrets", secret, NULL) : r;
 }
 
 static int add_copy(void *ctx, const char *resource, struct tt_str name)
 {
-    const struct naming *naming = ctx;
-    struct decider *decider = naming->decider;
+    const struct dependency_ctx *dep = ctx;
+    struct decider *decider = dep->decider;
     bool is_missing;
     if (strcmp(resource, "functions") != 0) {
-        return add(decider, naming->site, resource, name, NULL);
+        return add(decider, dep->site, resource, name, NULL);
     }
-    int r = add_function(decider, naming->site, name, &is_missing);
+    int r = add_function(decider, dep->site, name, &is_missing);
     return r == TT_OK && is_missing /* "default" is the fallback */
-               ? add_function(decider, naming->site, TT_STR("default"), &is_missing)
+               ? add_function(decider, dep->site, TT_STR("default"), &is_missing)
                : r;
 }
 
-static int add_named(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest,
-                     bool *ret_is_open)
+static int add_dependencies(struct decider *decider, yyjson_val *site, yyjson_mut_val *manifest,
+                     bool *ret_is_dynamic)
 {
-    struct naming naming = {decider, site};
-    const struct named_visit visit = {add_copy, &naming};
+    struct dependency_ctx dep = {decider, site};
+    const struct named_visit visit = {add_copy, &dep};
     struct tt_str kind = tt_json_mut_get_str(manifest, "kind");
     return tt_str_eq_c(kind, "Stack")          ? named_by_stack(manifest, &visit, decider->err)
-           : tt_str_eq_c(kind, "StateMachine") ? named_by_machine(manifest, &visit, ret_is_open)
-                                               : add_named_by_pods(decider, site, manifest);
+           : tt_str_eq_c(kind, "StateMachine") ? named_by_state_machine(manifest, &visit, ret_is_dynamic)
+                                               : add_pod_dependencies(decider, site, manifest);
 }
 
-static int place(struct decider *decider, yyjson_val *work, size_t at)
+static int bind_workload(struct decider *decider, yyjson_val *workload, size_t at)
 {
-    yyjson_val *site = decider->chosen[at];
+    yyjson_val *site = decider->selected[at];
     yyjson_mut_doc *doc = decider->in->doc;
-    const struct tt_placed *placed = placed_of(work);
-    bool has_pods = placed->end == TT_PLACED_PODS;
+    const struct tt_placed *placed = placed_of(workload);
+    bool has_pods = placed->readiness == TT_PLACED_PODS;
     decider->wave = decider->waves[at];
     decider->is_lost = !decider->candidates[at].is_running;
-    yyjson_mut_val *manifest = placement_manifest(doc, work);
-    int64_t share = decider->candidates[at].replicas;
-    yyjson_mut_val *replicas = yyjson_mut_sint(doc, share);
-    decider->is_spared = has_pods && share == 0 && all_replicas(decider, work) > 0;
+    yyjson_mut_val *manifest = placement_manifest(doc, workload);
+    int64_t assigned = decider->candidates[at].replicas;
+    yyjson_mut_val *replicas = yyjson_mut_sint(doc, assigned);
+    decider->has_no_share = has_pods && assigned == 0 && desired_replicas(decider, workload) > 0;
     if (manifest == NULL || (has_pods && !tt_json_set(doc, manifest, "spec.replicas", replicas))) {
         return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
     int r = override(decider, site, manifest);
-    struct placement_wish *wish = &decider->wishes.items[decider->wishes.count];
-    r = r == TT_OK ? add(decider, site, placed->plural, name_of(work), manifest) : r;
-    bool is_new = wish < &decider->wishes.items[decider->wishes.count], is_open = false;
-    r = r == TT_OK ? add_named(decider, site, manifest, &is_open) : r;
+    struct placement_binding *binding = &decider->bindings.items[decider->bindings.count];
+    r = r == TT_OK ? add(decider, site, placed->plural, name_of(workload), manifest) : r;
+    bool is_new = binding < &decider->bindings.items[decider->bindings.count], is_dynamic = false;
+    r = r == TT_OK ? add_dependencies(decider, site, manifest, &is_dynamic) : r;
     if (is_new) {
-        wish->is_open = is_open;
+        binding->is_dynamic = is_dynamic;
     }
     return r;
 }
@@ -627,19 +627,19 @@ static int find_wave(const struct decider *decider, yyjson_val *site, size_t *re
     return TT_OK;
 }
 
-static int choose_sites(struct decider *decider)
+static int select_sites(struct decider *decider)
 {
     const struct placement_list *sites = &decider->in->sites;
     int r = TT_OK;
-    decider->chosen_count = 0;
+    decider->selected_count = 0;
     for (size_t i = 0; r == TT_OK && i < sites->count; i++) {
-        bool is_chosen = false;
-        r = placement_chooses(decider->in->arena, decider->placement, sites->items[i], &is_chosen,
+        bool is_selected = false;
+        r = placement_selects_site(decider->in->arena, decider->placement, sites->items[i], &is_selected,
                               decider->err);
-        if (is_chosen) {
-            r = find_wave(decider, sites->items[i], &decider->waves[decider->chosen_count]);
-            decider->places[decider->chosen_count] = i;
-            decider->chosen[decider->chosen_count++] = sites->items[i];
+        if (is_selected) {
+            r = find_wave(decider, sites->items[i], &decider->waves[decider->selected_count]);
+            decider->site_indexes[decider->selected_count] = i;
+            decider->selected[decider->selected_count++] = sites->items[i];
         }
     }
     return r;
@@ -648,28 +648,28 @@ static int choose_sites(struct decider *decider)
 /* Processes the current Placement. `is_claimed`, by workload index, marks workloads that an earlier
  * Placement claimed for all sites. A Placement with spec.siteNames does not, because its author may
  * lack permission for other sites. */
-static int follow(struct decider *decider, bool *is_taken)
+static int process_placement(struct decider *decider, bool *is_claimed)
 {
-    const struct placement_list *works = &decider->in->works;
+    const struct placement_list *workloads = &decider->in->workloads;
     yyjson_val *selector = tt_json_get(decider->placement, "spec.selector");
     bool is_confined = yyjson_arr_size(tt_json_get(decider->placement, "spec.siteNames")) > 0;
-    int r = choose_sites(decider);
-    for (size_t w = 0; r == TT_OK && w < works->count; w++) {
-        yyjson_val *work = works->items[w];
+    int r = select_sites(decider);
+    for (size_t w = 0; r == TT_OK && w < workloads->count; w++) {
+        yyjson_val *workload = workloads->items[w];
         bool is_selected = false;
-        if (is_taken[w] || !placement_takes(decider->placement, placed_of(work))) {
+        if (is_claimed[w] || !placement_applies_to(decider->placement, placed_of(workload))) {
             continue;
         }
-        r = selects(decider->in->arena, selector, work, &is_selected, decider->err);
+        r = selects(decider->in->arena, selector, workload, &is_selected, decider->err);
         if (r != TT_OK || !is_selected) {
             continue;
         }
-        is_taken[w] = !is_confined;
-        r = share(decider, work);
-        for (size_t i = 0; r == TT_OK && i < decider->chosen_count; i++) {
+        is_claimed[w] = !is_confined;
+        r = assign_replicas(decider, workload);
+        for (size_t i = 0; r == TT_OK && i < decider->selected_count; i++) {
             const struct candidate *site = &decider->candidates[i];
-            bool is_kept = site->standing.is_lost && site->standing.has_it;
-            r = site->is_running || is_kept ? place(decider, work, i) : TT_OK;
+            bool is_kept = site->state.is_lost && site->state.is_assigned;
+            r = site->is_running || is_kept ? bind_workload(decider, workload, i) : TT_OK;
         }
     }
     return r == TT_OK ? r
@@ -677,44 +677,44 @@ static int follow(struct decider *decider, bool *is_taken)
                                 TT_STR_ARG(name_of(decider->placement)));
 }
 
-int placement_decide(const struct placement_input *input, struct placement_wishes *ret_wishes,
+int placement_decide(const struct placement_input *input, struct placement_bindings *ret_bindings,
                      struct tt_err *err)
 {
     struct decider decider = {.in = input, .err = err};
-    size_t wishes_size = PLACEMENT_WISHES_MAX * sizeof *decider.wishes.items;
-    bool *is_taken = tt_arena_alloc(input->arena, input->works.count + 1);
-    decider.chosen =
-        tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.chosen[0]);
+    size_t bindings_size = PLACEMENT_BINDINGS_MAX * sizeof *decider.bindings.items;
+    bool *is_claimed = tt_arena_alloc(input->arena, input->workloads.count + 1);
+    decider.selected =
+        tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.selected[0]);
     decider.waves =
         tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.waves[0]);
-    decider.places =
-        tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.places[0]);
-    decider.taken =
-        tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.taken[0]);
+    decider.site_indexes =
+        tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.site_indexes[0]);
+    decider.reserved =
+        tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.reserved[0]);
     decider.candidates =
         tt_arena_alloc(input->arena, (input->sites.count + 1) * sizeof decider.candidates[0]);
-    decider.wishes.items = tt_arena_alloc(input->lists, wishes_size);
-    if (is_taken == NULL || decider.candidates == NULL || decider.waves == NULL ||
-        decider.places == NULL || decider.taken == NULL || decider.chosen == NULL ||
-        decider.wishes.items == NULL) {
+    decider.bindings.items = tt_arena_alloc(input->lists, bindings_size);
+    if (is_claimed == NULL || decider.candidates == NULL || decider.waves == NULL ||
+        decider.site_indexes == NULL || decider.reserved == NULL || decider.selected == NULL ||
+        decider.bindings.items == NULL) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
-    memset(is_taken, 0, input->works.count + 1);
-    memset(decider.taken, 0, (input->sites.count + 1) * sizeof decider.taken[0]);
-    decider.seen = tt_map_new(PLACEMENT_WISHES_MAX, NULL);
+    memset(is_claimed, 0, input->workloads.count + 1);
+    memset(decider.reserved, 0, (input->sites.count + 1) * sizeof decider.reserved[0]);
+    decider.seen = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     tt_buf_init(&decider.key, 2 * TT_OBJECT_KEY_SIZE_MAX);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < input->placements.count; i++) {
         decider.placement = input->placements.items[i];
         decider.placement_index = i;
-        ret_wishes->followed = i;
-        r = follow(&decider, is_taken);
+        ret_bindings->processed = i;
+        r = process_placement(&decider, is_claimed);
     }
     tt_map_free(decider.seen);
     tt_buf_fini(&decider.key);
     if (r == TT_OK) {
-        *ret_wishes = decider.wishes;
-        ret_wishes->followed = input->placements.count;
+        *ret_bindings = decider.bindings;
+        ret_bindings->processed = input->placements.count;
     }
     return r;
 }

@@ -12,7 +12,7 @@
 #include "model/kinds/site/placed.h"
 #include "model/schema/registry.h"
 
-enum { PLACEMENT_WISHES_MAX = 16384 };
+enum { PLACEMENT_BINDINGS_MAX = 16384 };
 
 /* Stored objects, sorted by name. */
 struct placement_list {
@@ -20,13 +20,13 @@ struct placement_list {
     size_t count;
 };
 /* The state of a workload at a selected site. */
-struct placement_standing {
-    bool has_it;       /* delivered to the site and not withdrawn */
+struct placement_site_state {
+    bool is_assigned;       /* delivered to the site and not withdrawn */
     uint64_t since_ms; /* when it was delivered */
     int64_t replicas;  /* assigned replicas */
     int64_t ready;     /* ready replicas, as last reported */
     bool is_settled;   /* the site reports that it is up to date */
-    int64_t merit;     /* by spec.prefer; higher is better; CPU in nanocores */
+    int64_t score;     /* by spec.prefer; higher is better; CPU in nanocores */
     bool is_lost;      /* failed over: unreachable too long, or rejecting */
 };
 struct placement_input {
@@ -36,49 +36,49 @@ struct placement_input {
     const struct tt_kinds *kinds;     /* for patches */
     struct placement_list sites;      /* all Sites */
     struct placement_list placements; /* the namespace's Placements */
-    struct placement_list works;      /* the namespace's selectable workloads */
+    struct placement_list workloads;      /* the namespace's selectable workloads */
     struct placement_list functions;  /* the namespace's Functions, which may name Secrets */
     /* Returns a site's state. Called only if the Placement sets a count, divides replicas or
      * enables failover. Fails with TT_EUNAVAILABLE if the Delivery cannot be decrypted; any other
      * error means that a limit was exceeded. */
-    int (*stand)(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *work,
-                 struct placement_standing *ret_standing);
+    int (*site_state)(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *workload,
+                 struct placement_site_state *ret_state);
     /* Returns the Secret name last delivered with a Function that the hub lacks; in the arena, or
      * empty. Fails like site_state. */
-    int (*told_secret)(void *ctx, yyjson_val *site, struct tt_str function,
+    int (*delivered_secret)(void *ctx, yyjson_val *site, struct tt_str function,
                        struct tt_str *ret_secret);
     void *ctx;
 };
-struct placement_wish {
+struct placement_binding {
     struct tt_str site;     /* the target site */
     const char *resource;   /* "deployments", "configmaps", ...; static */
     struct tt_str name;     /* of the object */
     size_t placement;       /* index of the Placement */
     size_t wave;            /* the site's rollout wave; 0: first */
     bool is_lost;           /* the site keeps it while others take over */
-    bool is_left;           /* with is_lost: no other site takes over */
-    bool is_open;           /* some dependencies are known only at run time */
-    bool is_spared;         /* zero replicas, as there are fewer than sites */
+    bool is_stranded;           /* with is_lost: no other site takes over */
+    bool is_dynamic;           /* some dependencies are known only at run time */
+    bool has_no_share;         /* zero replicas, as there are fewer than sites */
     yyjson_mut_val *object; /* a workload's manifest; NULL: copy the stored object */
 };
-struct placement_wishes {
-    struct placement_wish *items; /* unique per site and object */
+struct placement_bindings {
+    struct placement_binding *items; /* unique per site and object */
     size_t count;
     size_t wave_count;            /* highest wave + 1 */
     bool has_stacks;              /* some binding is a Stack */
     /* Number of Placements processed. Also set on failure, when it is the index of the failing
      * one. */
-    size_t followed;
+    size_t processed;
 };
-int placement_decide(const struct placement_input *input, struct placement_wishes *ret_wishes,
+int placement_decide(const struct placement_input *input, struct placement_bindings *ret_bindings,
                      struct tt_err *err) TT_MUST_USE;
 /* Determines whether the Placement selects the site, by labels and name. */
-int placement_chooses(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
-                      bool *ret_chooses, struct tt_err *err) TT_MUST_USE;
+int placement_selects_site(struct tt_arena *arena, yyjson_val *placement, yyjson_val *site,
+                      bool *ret_selects, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the Placement applies to this kind. */
-bool placement_takes(yyjson_val *placement, const struct tt_placed *placed);
+bool placement_applies_to(yyjson_val *placement, const struct tt_placed *placed);
 /* Reports whether the site-controlled fields (spec.local) include spec.replicas. */
-bool placement_leaves_replicas(yyjson_val *local);
+bool placement_has_local_replicas(yyjson_val *local);
 /* Returns the manifest to propagate for a stored object, without identity, status or history.
  * Returns NULL if the arena is full. */
 yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object);

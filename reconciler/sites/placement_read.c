@@ -6,15 +6,15 @@
 
 #define GROUP "site.tutti.dev"
 
-struct filling {
+struct collector {
     struct tt_pass *pass;         /* borrowed */
-    struct placement_rows_of *to; /* borrowed; the list being filled */
+    struct placement_objects *to; /* borrowed; the list being filled */
 };
 
-static int keep(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int collect(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    const struct filling *filling = ctx;
-    struct placement_rows_of *to = filling->to;
+    const struct collector *collector = ctx;
+    struct placement_objects *to = collector->to;
     if (view->root == NULL) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt %.*s", TT_STR_ARG(view->ref.name));
     }
@@ -24,7 +24,7 @@ static int keep(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (to->count == PLACEMENT_ROWS_MAX) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
-    int r = tt_pass_view(filling->pass, view->item, &to->views[to->count], err);
+    int r = tt_pass_view(collector->pass, view->item, &to->views[to->count], err);
     if (r == TT_OK) {
         to->items[to->count] = to->views[to->count].root;
         to->count++;
@@ -32,14 +32,14 @@ static int keep(void *ctx, const struct tt_view *view, struct tt_err *err)
     return r;
 }
 
-static int read_more(struct tt_pass *pass, struct placement_rows_of *to,
+static int read_more(struct tt_pass *pass, struct placement_objects *to,
                      const struct tt_object_ref *prefix, struct tt_err *err)
 {
-    struct filling filling = {pass, to};
-    return tt_pass_each(pass, prefix, keep, &filling, err);
+    struct collector collector = {pass, to};
+    return tt_pass_each(pass, prefix, collect, &collector, err);
 }
 
-static bool begin(struct placement_rows_of *rows, struct tt_arena *lists)
+static bool begin(struct placement_objects *rows, struct tt_arena *lists)
 {
     rows->items = tt_arena_alloc(lists, PLACEMENT_ROWS_MAX * sizeof rows->items[0]);
     rows->views = tt_arena_alloc(lists, PLACEMENT_ROWS_MAX * sizeof rows->views[0]);
@@ -48,7 +48,7 @@ static bool begin(struct placement_rows_of *rows, struct tt_arena *lists)
 }
 
 /* Drops the sites whose namespace does not exist or is being deleted. */
-static int drop_homeless(struct tt_pass *pass, struct placement_rows_of *sites, struct tt_err *err)
+static int drop_without_namespace(struct tt_pass *pass, struct placement_objects *sites, struct tt_err *err)
 {
     size_t kept = 0;
     for (size_t i = 0; i < sites->count; i++) {
@@ -70,25 +70,25 @@ static int drop_homeless(struct tt_pass *pass, struct placement_rows_of *sites, 
     return TT_OK;
 }
 
-static bool is_taken(const struct placement_rows_of *placements, const struct tt_placed *placed)
+static bool is_kind_placed(const struct placement_objects *placements, const struct tt_placed *placed)
 {
-    bool is = false;
-    for (size_t i = 0; i < placements->count && !is; i++) {
-        is = placement_takes(placements->items[i], placed);
+    bool found = false;
+    for (size_t i = 0; i < placements->count && !found; i++) {
+        found = placement_applies_to(placements->items[i], placed);
     }
-    return is;
+    return found;
 }
 
-static int read_works(struct tt_pass *pass, struct tt_str ns, struct placement_rows *rows,
+static int read_workloads(struct tt_pass *pass, struct tt_str ns, struct placement_rows *rows,
                       struct tt_err *err)
 {
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < TT_PLACED_COUNT; i++) {
-        const struct tt_object_ref works = {.group = tt_str_c(tt_placed[i].group),
+        const struct tt_object_ref workloads = {.group = tt_str_c(tt_placed[i].group),
                                             .resource = tt_str_c(tt_placed[i].plural),
                                             .ns = ns};
-        if (tt_placed[i].is_work && is_taken(&rows->placements, &tt_placed[i])) {
-            r = read_more(pass, &rows->works, &works, err);
+        if (tt_placed[i].is_workload && is_kind_placed(&rows->placements, &tt_placed[i])) {
+            r = read_more(pass, &rows->workloads, &workloads, err);
         }
     }
     return r;
@@ -99,8 +99,8 @@ static int read_functions(struct tt_pass *pass, struct tt_str ns, struct tt_aren
 {
     const struct tt_object_ref functions = {
         .group = TT_STR("workflow.tutti.dev"), .resource = TT_STR("functions"), .ns = ns};
-    rows->functions = (struct placement_rows_of){.count = 0};
-    if (!is_taken(&rows->placements, tt_placed_plural(TT_STR("statemachines")))) {
+    rows->functions = (struct placement_objects){.count = 0};
+    if (!is_kind_placed(&rows->placements, tt_placed_plural(TT_STR("statemachines")))) {
         return TT_OK;
     }
     return begin(&rows->functions, lists) ? read_more(pass, &rows->functions, &functions, err)
@@ -115,11 +115,11 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
         .group = TT_STR(GROUP), .resource = TT_STR("placements"), .ns = ns};
     struct placement_rows *rows = ret_rows;
     bool ok =
-        begin(&rows->sites, lists) && begin(&rows->placements, lists) && begin(&rows->works, lists);
+        begin(&rows->sites, lists) && begin(&rows->placements, lists) && begin(&rows->workloads, lists);
     int r = ok ? read_more(pass, &rows->sites, &sites, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
-    r = r == TT_OK ? drop_homeless(pass, &rows->sites, err) : r;
+    r = r == TT_OK ? drop_without_namespace(pass, &rows->sites, err) : r;
     r = r == TT_OK ? read_more(pass, &rows->placements, &placements, err) : r;
     r = r == TT_OK ? read_functions(pass, ns, lists, rows, err) : r;
-    return r == TT_OK ? read_works(pass, ns, rows, err) : r;
+    return r == TT_OK ? read_workloads(pass, ns, rows, err) : r;
 }

@@ -13,16 +13,16 @@
 enum { PLACEMENT_ROWS_MAX = 4096 };
 
 /* A list of objects, excluding those being deleted. */
-struct placement_rows_of {
+struct placement_objects {
     yyjson_val **items;    /* capacity PLACEMENT_ROWS_MAX */
     struct tt_view *views; /* parallel to items */
     size_t count;
 };
 struct placement_rows {
-    struct placement_rows_of sites;      /* by name; only those whose namespace exists */
-    struct placement_rows_of placements; /* by name */
-    struct placement_rows_of works;      /* by kind, then by name */
-    struct placement_rows_of functions;  /* by name; empty unless StateMachines are placed */
+    struct placement_objects sites;      /* by name; only those whose namespace exists */
+    struct placement_objects placements; /* by name */
+    struct placement_objects workloads;      /* by kind, then by name */
+    struct placement_objects functions;  /* by name; empty unless StateMachines are placed */
 };
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;

@@ -10,12 +10,12 @@
 #include "reconciler/sites/settled.h"
 
 /* State that a leader keeps between passes. Each new leader starts empty. */
-struct placement_memory {
+struct placement_cache {
     uint64_t since_ms; /* Unix time of this leader's first pass; 0: none yet */
     struct settled *settled; /* owned by the controller */
 };
 /* Reconciles the namespace `key`. */
-int placement_reconcile(struct placement_memory *memory, struct tt_pass *pass, struct tt_str key,
+int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, struct tt_str key,
                         struct tt_err *err);
 
 #endif

@@ -13,7 +13,7 @@
 
 enum settled_state {
     SETTLED_NOT,  /* must be checked */
-    SETTLED_TOLD, /* the Delivery is current; the site has not confirmed */
+    SETTLED_SENT, /* the Delivery is current; the site has not confirmed */
     SETTLED_DONE, /* the site has applied it */
 };
 struct settled;
@@ -21,14 +21,14 @@ struct settled *settled_new(void);
 void settled_free(struct settled *settled);
 /* Records the state observed in `version`. `delivery` is the Delivery's store key, here and
  * below. */
-void settled_note(struct settled *settled, struct tt_str delivery, enum settled_state state,
+void settled_record(struct settled *settled, struct tt_str delivery, enum settled_state state,
                   const struct tt_version *version);
-void settled_forget(struct settled *settled, struct tt_str delivery); /* the Delivery was deleted */
+void settled_remove(struct settled *settled, struct tt_str delivery); /* the Delivery was deleted */
 enum settled_state settled_state(const struct settled *settled, struct tt_str delivery,
                                  const struct tt_object_ref *source,
                                  const struct tt_version *version);
 /* Returns the cursor at which the namespace's last pass ran out of transaction space, or 0. */
-size_t settled_turn(const struct settled *settled, struct tt_str ns);
-void settled_keep_turn(struct settled *settled, struct tt_str ns, size_t turn);
+size_t settled_cursor(const struct settled *settled, struct tt_str ns);
+void settled_set_cursor(struct settled *settled, struct tt_str ns, size_t cursor);
 
 #endif

@@ -1,7 +1,7 @@
 /* Whether a site is heard, by the clock of this cluster.
  *
  *   status.heartbeat is another one than was noticed → heard now, Ready=True
- *   nothing new for SILENT_MS → Ready=Unknown
+ *   nothing new for HEARTBEAT_TIMEOUT_MS → Ready=Unknown
  * Nothing else follows from silence: a site that is cut off goes on with what it has. */
 #include "base/clock.h"
 #include "lib/json/build.h"
@@ -9,44 +9,44 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/sites/sites.h"
 
-enum { SILENT_MS = 30000 };
+enum { HEARTBEAT_TIMEOUT_MS = 30000 };
 #define GROUP "site.tutti.dev"
 
 /* Records a heartbeat. Returns false if the size limit is exceeded. */
-static bool hear(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
+static bool record_heartbeat(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
 {
     const struct tt_condition ready = {"Ready", "True", "HeartbeatReceived",
                                        TT_STR("the site is sending heartbeats")};
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(pass->now_ms, text));
-    int64_t beat = tt_view_i64(site, "status.heartbeat", 0);
-    pass->requeue_after_ms = SILENT_MS;
+    int64_t heartbeat = tt_view_i64(site, "status.heartbeat", 0);
+    pass->requeue_after_ms = HEARTBEAT_TIMEOUT_MS;
     return tt_json_set(object->doc, object->root, "status.observedHeartbeat",
-                       yyjson_mut_sint(object->doc, beat)) &&
+                       yyjson_mut_sint(object->doc, heartbeat)) &&
            tt_json_set_str(object->doc, object->root, "status.lastHeartbeatTime", now) &&
            tt_pass_set_condition(pass, site, object, &ready);
 }
 
-static bool miss(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
+static bool check_timeout(struct tt_pass *pass, const struct tt_view *site, struct tt_object *object)
 {
-    const struct tt_condition joined = {
+    const struct tt_condition missed = {
         "Ready", "Unknown", "HeartbeatMissed",
         TT_STR("the site has stopped sending heartbeats; its workloads keep running, but their state is unknown")};
-    const struct tt_condition invited = {"Ready", "Unknown", "NotJoined",
+    const struct tt_condition not_joined = {"Ready", "Unknown", "NotJoined",
                                          TT_STR("the site has not sent a heartbeat yet")};
-    uint64_t heard_ms = 0;
-    bool was_heard = tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heard_ms);
-    if (was_heard && heard_ms + SILENT_MS > pass->now_ms) {
-        pass->requeue_after_ms = heard_ms + SILENT_MS - pass->now_ms;
+    uint64_t heartbeat_ms = 0;
+    bool has_heartbeat = tt_time_parse(tt_view_str(site, "status.lastHeartbeatTime"), &heartbeat_ms);
+    if (has_heartbeat && heartbeat_ms + HEARTBEAT_TIMEOUT_MS > pass->now_ms) {
+        pass->requeue_after_ms = heartbeat_ms + HEARTBEAT_TIMEOUT_MS - pass->now_ms;
         return true;
     }
-    return was_heard ? tt_pass_set_condition(pass, site, object, &joined)
-                     : tt_object_set_condition(object, &invited, pass->now_ms, false);
+    return has_heartbeat ? tt_pass_set_condition(pass, site, object, &missed)
+                     : tt_object_set_condition(object, &not_joined, pass->now_ms, false);
 }
 
 /* Creates the namespace for the site's Deliveries. Deleting it removes them without notifying the
  * site. */
-static int make_namespace(struct tt_pass *pass, struct tt_str site, struct tt_err *err)
+static int ensure_namespace(struct tt_pass *pass, struct tt_str site, struct tt_err *err)
 {
     const char *name = tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site));
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = tt_str_c(name)};
@@ -71,14 +71,14 @@ static int reconcile_site(struct tt_controller *self, struct tt_pass *pass,
 {
     struct tt_object object;
     (void)self; /* the controller has no state */
-    int r = make_namespace(pass, view->ref.name, err);
+    int r = ensure_namespace(pass, view->ref.name, err);
     r = r == TT_OK ? tt_pass_edit(pass, view, &object, err) : r;
     if (r != TT_OK) {
         return r;
     }
-    int64_t beat = tt_view_i64(view, "status.heartbeat", 0);
-    bool is_new = beat != 0 && beat != tt_view_i64(view, "status.observedHeartbeat", 0);
-    if (!(is_new ? hear(pass, view, &object) : miss(pass, view, &object))) {
+    int64_t heartbeat = tt_view_i64(view, "status.heartbeat", 0);
+    bool is_new = heartbeat != 0 && heartbeat != tt_view_i64(view, "status.observedHeartbeat", 0);
+    if (!(is_new ? record_heartbeat(pass, view, &object) : check_timeout(pass, view, &object))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the Site status exceeds the size limit");
     }
     return tt_pass_update_status(pass, view, &object, err);

@@ -2,7 +2,7 @@
 
 #include "lib/json/build.h"
 
-enum { REFUSAL_SIZE_MAX = 4096, SILENCES_MAX = 32, NAME_SIZE_MAX = 253 };
+enum { REJECTION_SIZE_MAX = 4096, UNREACHABLE_MAX = 32, NAME_SIZE_MAX = 253 };
 
 struct tally *tally_begin(struct tt_arena *arena, size_t count)
 {
@@ -13,116 +13,116 @@ struct tally *tally_begin(struct tt_arena *arena, size_t count)
     return tallies;
 }
 
-static bool is_about_now(const struct tt_view *delivery)
+static bool is_observed(const struct tt_view *delivery)
 {
     return tt_view_i64(delivery, "status.observedGeneration", 0) ==
            tt_view_i64(delivery, "metadata.generation", 0);
 }
 
 /* Returns the ready replicas, clamped to the site's share because its report is untrusted. */
-static int64_t ready_of(const struct tally_said *said)
+static int64_t ready_of(const struct tally_report *report)
 {
-    int64_t ready = said->is_same ? tt_view_i64(said->delivery, "status.readyReplicas", 0) : 0;
-    return ready < 0 ? 0 : ready < said->replicas ? ready : said->replicas;
+    int64_t ready = report->is_current ? tt_view_i64(report->delivery, "status.readyReplicas", 0) : 0;
+    return ready < 0 ? 0 : ready < report->replicas ? ready : report->replicas;
 }
 
 /* Returns why the object is not up to date, or "". Old pods may be ready while new ones fail to
  * start. */
-static struct tt_str lag_of(const struct tally_said *said, bool is_applied, bool is_settled)
+static struct tt_str lag_of(const struct tally_report *report, bool is_applied, bool is_settled)
 {
     return !is_applied                         ? TT_STR("not applied yet")
-           : ready_of(said) < said->replicas   ? TT_STR("has pods that are not ready")
-           : said->replicas > 0 && !is_settled ? TT_STR("has pods that are not updated yet")
+           : ready_of(report) < report->replicas   ? TT_STR("has pods that are not ready")
+           : report->replicas > 0 && !is_settled ? TT_STR("has pods that are not updated yet")
                                                : TT_STR("");
 }
 
-static enum settled_state unanswered(const struct tally_said *said)
+static enum settled_state unconfirmed(const struct tally_report *report)
 {
-    return said->is_same ? SETTLED_TOLD : SETTLED_NOT;
+    return report->is_current ? SETTLED_SENT : SETTLED_NOT;
 }
 
-static void note_open(struct tally *tally, struct tt_arena *arena,
-                      const struct placement_wish *wish)
+static void record_dynamic(struct tally *tally, struct tt_arena *arena,
+                      const struct placement_binding *binding)
 {
-    if (wish->is_open && tally->open == NULL) {
-        tally->open = tt_arena_printf(arena,
+    if (binding->is_dynamic && tally->dynamic == NULL) {
+        tally->dynamic = tt_arena_printf(arena,
                                       "the sites are up to date; the objects that %s/%.*s names at run time with .$ must exist at the sites",
-                                      wish->resource, TT_STR_ARG(wish->name));
+                                      binding->resource, TT_STR_ARG(binding->name));
     }
 }
 
 enum settled_state tally_add(struct tally *tally, struct tt_arena *arena,
-                             const struct tally_said *said)
+                             const struct tally_report *report)
 {
-    const struct placement_wish *wish = said->wish;
-    const struct tt_view *delivery = said->delivery;
-    bool is_answered = said->is_same && is_about_now(delivery);
-    bool is_applied = is_answered && tt_str_eq_c(tt_view_str(delivery, "status.state"), "Applied");
-    bool is_settled = is_answered && yyjson_is_true(tt_json_get(delivery->root, "status.settled"));
-    int64_t ready = ready_of(said);
+    const struct placement_binding *binding = report->binding;
+    const struct tt_view *delivery = report->delivery;
+    bool is_confirmed = report->is_current && is_observed(delivery);
+    bool is_applied = is_confirmed && tt_str_eq_c(tt_view_str(delivery, "status.state"), "Applied");
+    bool is_settled = is_confirmed && yyjson_is_true(tt_json_get(delivery->root, "status.settled"));
+    int64_t ready = ready_of(report);
     tally->objects++;
     tally->applied += is_applied;
-    tally->replicas += said->replicas;
+    tally->replicas += report->replicas;
     tally->ready += ready;
-    if (!is_settled && wish->wave < tally->wave) {
-        tally->wave = wish->wave;
+    if (!is_settled && binding->wave < tally->wave) {
+        tally->wave = binding->wave;
     }
-    note_open(tally, arena, wish);
-    struct tt_str refusal = is_answered ? tt_view_str(delivery, "status.message") : TT_STR("");
-    struct tt_str why = refusal.len > REFUSAL_SIZE_MAX ? TT_STR("rejected; see its Delivery for the reason")
-                        : refusal.len > 0              ? refusal
-                                                       : lag_of(said, is_applied, is_settled);
-    const char **what = refusal.len > 0 ? &tally->refusal : &tally->lagging;
-    if (why.len > 0 && *what == NULL) {
-        *what = tt_arena_printf(arena, "%.*s: %s/%.*s: %.*s", TT_STR_ARG(wish->site),
-                                wish->resource, TT_STR_ARG(wish->name), TT_STR_ARG(why));
+    record_dynamic(tally, arena, binding);
+    struct tt_str rejection = is_confirmed ? tt_view_str(delivery, "status.message") : TT_STR("");
+    struct tt_str why = rejection.len > REJECTION_SIZE_MAX ? TT_STR("rejected; see its Delivery for the reason")
+                        : rejection.len > 0              ? rejection
+                                                       : lag_of(report, is_applied, is_settled);
+    const char **message = rejection.len > 0 ? &tally->rejection : &tally->lagging;
+    if (why.len > 0 && *message == NULL) {
+        *message = tt_arena_printf(arena, "%.*s: %s/%.*s: %.*s", TT_STR_ARG(binding->site),
+                                binding->resource, TT_STR_ARG(binding->name), TT_STR_ARG(why));
     }
-    return is_answered ? (is_settled && why.len == 0 ? SETTLED_DONE : SETTLED_NOT)
-                       : unanswered(said);
+    return is_confirmed ? (is_settled && why.len == 0 ? SETTLED_DONE : SETTLED_NOT)
+                       : unconfirmed(report);
 }
 
-void tally_lose(struct tally *tally, struct tt_arena *arena, const struct tally_said *said)
+void tally_add_lost(struct tally *tally, struct tt_arena *arena, const struct tally_report *report)
 {
-    struct tt_str refusal = tt_view_str(said->delivery, "status.message");
-    bool is_left = said->wish->is_left;
-    *(is_left ? &tally->left : &tally->lost) = tt_arena_printf(
+    struct tt_str rejection = tt_view_str(report->delivery, "status.message");
+    bool is_stranded = report->binding->is_stranded;
+    *(is_stranded ? &tally->stranded : &tally->lost) = tt_arena_printf(
         arena, "%s the workloads of %.*s until it recovers%s%.*s",
-        is_left ? "no site runs" : "other sites run", TT_STR_ARG(said->wish->site),
-        refusal.len > 0 ? "; it reports: " : "", TT_STR_ARG(tt_utf8_head(refusal, REFUSAL_SIZE_MAX)));
+        is_stranded ? "no site runs" : "other sites run", TT_STR_ARG(report->binding->site),
+        rejection.len > 0 ? "; it reports: " : "", TT_STR_ARG(tt_utf8_head(rejection, REJECTION_SIZE_MAX)));
 }
 
-void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct placement_wish *wish,
+void tally_add_known(struct tally *tally, struct tt_arena *arena, const struct placement_binding *binding,
                      enum settled_state state)
 {
     const struct tt_view none = {.item = NULL};
-    const struct tally_said nothing = {.wish = wish, .delivery = &none};
+    const struct tally_report report = {.binding = binding, .delivery = &none};
     if (state == SETTLED_DONE) {
         tally->objects++;
         tally->applied++;
     } else {
-        (void)tally_add(tally, arena, &nothing); /* the state is already cached */
+        (void)tally_add(tally, arena, &report); /* the state is already cached */
     }
 }
 
 /* Records an unreachable site. Its heartbeat time does not change while it is unreachable, so the
  * status is written only once. */
-static void miss(struct tally *tally, const struct tally_sites *sites, const struct tt_view *site,
+static void add_unreachable(struct tally *tally, const struct tally_sites *sites, const struct tt_view *site,
                  bool is_lost)
 {
-    struct tt_str heard = tt_view_str(site, "status.lastHeartbeatTime");
-    if (heard.len > 0 && (tally->heard.len == 0 || tt_str_cmp(heard, tally->heard) < 0)) {
-        tally->heard = heard; /* timestamps of one format sort as text */
+    struct tt_str heartbeat = tt_view_str(site, "status.lastHeartbeatTime");
+    if (heartbeat.len > 0 && (tally->last_heartbeat.len == 0 || tt_str_cmp(heartbeat, tally->last_heartbeat) < 0)) {
+        tally->last_heartbeat = heartbeat; /* timestamps of one format sort as text */
     }
     if (!is_lost) {
-        tally->silent =
+        tally->unreachable =
             tt_arena_printf(sites->arena, "%.*s is unreachable: showing its last reported state",
                             TT_STR_ARG(site->ref.name));
     }
-    tally->silences = tally->silences != NULL ? tally->silences : yyjson_mut_arr(sites->doc);
-    if (yyjson_mut_arr_size(tally->silences) < SILENCES_MAX) {
-        yyjson_mut_val *silence = TT_JSON_BUILD(sites->doc, "{name: %, lastHeartbeatTime: %?}",
-                                                TT_IN(site->ref.name), TT_IN(heard));
-        (void)yyjson_mut_arr_append(tally->silences, silence); /* omitted if the arena is full */
+    tally->unreachable_sites = tally->unreachable_sites != NULL ? tally->unreachable_sites : yyjson_mut_arr(sites->doc);
+    if (yyjson_mut_arr_size(tally->unreachable_sites) < UNREACHABLE_MAX) {
+        yyjson_mut_val *entry = TT_JSON_BUILD(sites->doc, "{name: %, lastHeartbeatTime: %?}",
+                                                TT_IN(site->ref.name), TT_IN(heartbeat));
+        (void)yyjson_mut_arr_append(tally->unreachable_sites, entry); /* omitted if the arena is full */
     }
 }
 
@@ -158,12 +158,12 @@ int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val
     for (size_t i = 0; r == TT_OK && i < sites->count; i++) {
         const struct tt_view *site = &sites->views[i];
         uint64_t again_ms;
-        bool is_chosen = false;
-        r = placement_chooses(sites->arena, placement, site->root, &is_chosen, err);
-        tally->sites += is_chosen;
-        if (is_chosen && !tt_view_condition_true(site, "Ready", NULL)) {
-            miss(tally, sites, site,
-                 lost_is_silent(placement, site->root, sites->clock, &again_ms));
+        bool is_selected = false;
+        r = placement_selects_site(sites->arena, placement, site->root, &is_selected, err);
+        tally->sites += is_selected;
+        if (is_selected && !tt_view_condition_true(site, "Ready", NULL)) {
+            add_unreachable(tally, sites, site,
+                 unreachable_is_overdue(placement, site->root, sites->clock, &again_ms));
         }
     }
     /* The site selector may itself be the failure; it then selects no sites. */
@@ -171,7 +171,7 @@ int tally_count(struct tally *tally, const struct tally_sites *sites, yyjson_val
 }
 
 /* Returns the Ready condition. Definite failures take precedence over an unknown state. */
-static struct tt_condition condition_of(const struct tally *tally, const char *held)
+static struct tt_condition ready_condition(const struct tally *tally, const char *held)
 {
     if (tally->failure != NULL) {
         return (struct tt_condition){"Ready", "False", "PlacementFailed", tt_str_c(tally->failure)};
@@ -179,18 +179,18 @@ static struct tt_condition condition_of(const struct tally *tally, const char *h
     if (held != NULL) {
         return (struct tt_condition){"Ready", "False", "Held", tt_str_c(held)};
     }
-    if (tally->refusal != NULL) {
-        return (struct tt_condition){"Ready", "False", "Refused", tt_str_c(tally->refusal)};
+    if (tally->rejection != NULL) {
+        return (struct tt_condition){"Ready", "False", "Refused", tt_str_c(tally->rejection)};
     }
-    if (tally->left != NULL) {
-        return (struct tt_condition){"Ready", "False", "SiteLost", tt_str_c(tally->left)};
+    if (tally->stranded != NULL) {
+        return (struct tt_condition){"Ready", "False", "SiteLost", tt_str_c(tally->stranded)};
     }
     if (tally->unknown != NULL) {
         return (struct tt_condition){"Ready", "False", "SiteNotFound", tt_str_c(tally->unknown)};
     }
-    if (tally->silent != NULL) {
+    if (tally->unreachable != NULL) {
         return (struct tt_condition){"Ready", "Unknown", "SiteUnreachable",
-                                     tt_str_c(tally->silent)};
+                                     tt_str_c(tally->unreachable)};
     }
     if (tally->lagging != NULL) {
         return (struct tt_condition){"Ready", "False", "Placing", tt_str_c(tally->lagging)};
@@ -199,11 +199,11 @@ static struct tt_condition condition_of(const struct tally *tally, const char *h
         return (struct tt_condition){"Ready", "True", "SiteLost", tt_str_c(tally->lost)};
     }
     return (struct tt_condition){"Ready", "True", "Placed",
-                                 tally->open != NULL ? tt_str_c(tally->open)
+                                 tally->dynamic != NULL ? tt_str_c(tally->dynamic)
                                                      : TT_STR("all sites are up to date")};
 }
 
-int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_view *placement,
+int tally_update_status(const struct tally *tally, struct tt_pass *pass, const struct tt_view *placement,
                const char *held, struct tt_err *err)
 {
     struct tt_object object;
@@ -211,7 +211,7 @@ int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_
     if (r != TT_OK) {
         return r;
     }
-    const struct tt_condition ready = condition_of(tally, held);
+    const struct tt_condition ready = ready_condition(tally, held);
     const struct {
         const char *path;
         int64_t value;
@@ -232,11 +232,11 @@ int tally_tell(const struct tally *tally, struct tt_pass *pass, const struct tt_
     }
     (void)tt_json_remove_path(object.root, "status.lastHeartbeatTime"); /* may be absent */
     (void)tt_json_remove_path(object.root, "status.unreachableSites");
-    if (ok && tally->silences != NULL) {
+    if (ok && tally->unreachable_sites != NULL) {
         ok = tt_json_set(object.doc, object.root, "status.unreachableSites",
-                         tt_json_copy(object.doc, tally->silences)) &&
-             (tally->heard.len == 0 ||
-              tt_json_set_str(object.doc, object.root, "status.lastHeartbeatTime", tally->heard));
+                         tt_json_copy(object.doc, tally->unreachable_sites)) &&
+             (tally->last_heartbeat.len == 0 ||
+              tt_json_set_str(object.doc, object.root, "status.lastHeartbeatTime", tally->last_heartbeat));
     }
     return ok ? tt_pass_update_status(pass, placement, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "the Placement status exceeds the size limit");

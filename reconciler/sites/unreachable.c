@@ -4,26 +4,26 @@
 #include "model/schema/quantity.h"
 #include "reconciler/engine/condition.h"
 
-bool lost_is_silent(yyjson_val *placement, yyjson_val *site, const struct lost_clock *clock,
+bool unreachable_is_overdue(yyjson_val *placement, yyjson_val *site, const struct unreachable_clock *clock,
                     uint64_t *ret_again_ms)
 {
     const struct tt_view view = {.root = site};
     int64_t after_s = tt_json_get_i64(placement, "spec.failover.afterSeconds", 0);
-    uint64_t heard_ms = 0;
+    uint64_t heartbeat_ms = 0;
     *ret_again_ms = 0;
     if (after_s <= 0 || tt_view_condition_true(&view, "Ready", NULL)) {
         return false;
     }
     (void)tt_time_parse(tt_json_get_str(site, "status.lastHeartbeatTime"),
-                        &heard_ms); /* 0: never */
-    heard_ms = heard_ms > clock->since_ms ? heard_ms : clock->since_ms;
-    uint64_t lost_ms = heard_ms + (uint64_t)after_s * 1000;
+                        &heartbeat_ms); /* 0: never */
+    heartbeat_ms = heartbeat_ms > clock->since_ms ? heartbeat_ms : clock->since_ms;
+    uint64_t lost_ms = heartbeat_ms + (uint64_t)after_s * 1000;
     *ret_again_ms = lost_ms > clock->now_ms ? lost_ms - clock->now_ms : 0;
     return lost_ms <= clock->now_ms;
 }
 
 /* Reports whether the site's status refers to the Delivery's current generation. */
-static bool is_about_now(yyjson_val *delivery)
+static bool is_observed(yyjson_val *delivery)
 {
     return tt_json_get_i64(delivery, "status.observedGeneration", 0) ==
            tt_json_get_i64(delivery, "metadata.generation", 0);
@@ -31,12 +31,12 @@ static bool is_about_now(yyjson_val *delivery)
 
 static bool is_ready_now(yyjson_val *delivery)
 {
-    return is_about_now(delivery) && yyjson_is_true(tt_json_get(delivery, "status.settled"));
+    return is_observed(delivery) && yyjson_is_true(tt_json_get(delivery, "status.settled"));
 }
 
-static bool is_refused_now(yyjson_val *delivery)
+static bool is_rejected_now(yyjson_val *delivery)
 {
-    return is_about_now(delivery) &&
+    return is_observed(delivery) &&
            tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Refused");
 }
 
@@ -57,7 +57,7 @@ static int64_t nano_of(const struct tt_quantity *amount)
 }
 
 /* Scores the site by spec.prefer. An unknown value scores worst. */
-static int64_t merit_of(yyjson_val *placement, yyjson_val *site)
+static int64_t score_of(yyjson_val *placement, yyjson_val *site)
 {
     struct tt_str prefer = tt_json_get_str(placement, "spec.prefer");
     struct tt_quantity amount;
@@ -70,35 +70,35 @@ static int64_t merit_of(yyjson_val *placement, yyjson_val *site)
     return is_known ? (is_price ? -nano_of(&amount) : nano_of(&amount)) : is_price ? -INT64_MAX : 0;
 }
 
-uint64_t lost_judge(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
-                    const struct lost_clock *clock, struct placement_standing *ret_standing)
+uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_val *delivery,
+                    const struct unreachable_clock *clock, struct placement_site_state *ret_state)
 {
     const struct tt_view view = {.root = site};
-    struct placement_standing standing = {.has_it = false};
+    struct placement_site_state state = {.is_assigned = false};
     uint64_t again_ms;
     bool was_moved = yyjson_is_true(tt_json_get(delivery, "spec.moved"));
-    bool is_heard = tt_view_condition_true(&view, "Ready", NULL);
-    standing.has_it = delivery != NULL && !yyjson_is_true(tt_json_get(delivery, "spec.remove"));
+    bool is_reachable = tt_view_condition_true(&view, "Ready", NULL);
+    state.is_assigned = delivery != NULL && !yyjson_is_true(tt_json_get(delivery, "spec.remove"));
     /* New workloads never go to an unreachable site, even if the hub was the one that was down. */
-    standing.is_lost = lost_is_silent(placement, site, clock, &again_ms);
-    if (!standing.has_it) {
-        standing.is_lost = !is_heard;
+    state.is_lost = unreachable_is_overdue(placement, site, clock, &again_ms);
+    if (!state.is_assigned) {
+        state.is_lost = !is_reachable;
         again_ms = 0;
     }
-    standing.merit = merit_of(placement, site);
-    if (standing.has_it) {
-        standing.replicas = tt_json_get_i64(delivery, "spec.object.spec.replicas", 0);
-        standing.ready = ready_of(delivery, standing.replicas);
-        standing.is_settled = is_ready_now(delivery);
+    state.score = score_of(placement, site);
+    if (state.is_assigned) {
+        state.replicas = tt_json_get_i64(delivery, "spec.object.spec.replicas", 0);
+        state.ready = ready_of(delivery, state.replicas);
+        state.is_settled = is_ready_now(delivery);
         (void)tt_time_parse(tt_json_get_str(delivery, "metadata.creationTimestamp"),
-                            &standing.since_ms); /* always set by the hub */
+                            &state.since_ms); /* always set by the hub */
     }
     if (tt_json_get(placement, "spec.failover") != NULL) {
         bool has_waves = tt_json_get(placement, "spec.waves") != NULL; /* with waves, a rejection stops the rollout */
-        bool is_refused = !has_waves && is_refused_now(delivery);
-        standing.is_lost =
-            was_moved ? !is_heard || !is_ready_now(delivery) : standing.is_lost || is_refused;
+        bool is_rejected = !has_waves && is_rejected_now(delivery);
+        state.is_lost =
+            was_moved ? !is_reachable || !is_ready_now(delivery) : state.is_lost || is_rejected;
     }
-    *ret_standing = standing;
+    *ret_state = state;
     return again_ms;
 }

@@ -40,7 +40,7 @@ static yyjson_mut_val *object_schema(yyjson_mut_doc *doc, const struct tf_type *
     bool ok = members != NULL && required != NULL;
     for (size_t i = 0; ok && i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
-        if (type->has_rules && !is_shown(field, part)) {
+        if (type->has_schema && !is_shown(field, part)) {
             continue;
         }
         ok = add_member(doc, members, field, part);
@@ -168,8 +168,8 @@ static yyjson_mut_val *spec_schema(yyjson_mut_doc *doc, struct tt_str name,
     yyjson_mut_val *spec = constant(doc, TT_STR(spec_text)), *key, *item;
     yyjson_mut_val *managed = is_data ? NULL : constant(doc, TT_STR(managed_text));
     yyjson_mut_val *arguments = schema_of(doc, type, ARGUMENTS), *only = yyjson_mut_arr(doc);
-    struct tt_str about = TT_STR("Arguments, as described in the provider's documentation.");
-    bool ok = arguments != NULL && tt_json_put_str(doc, arguments, TT_STR("description"), about) &&
+    struct tt_str description = TT_STR("Arguments, as described in the provider's documentation.");
+    bool ok = arguments != NULL && tt_json_put_str(doc, arguments, TT_STR("description"), description) &&
               tt_json_set(doc, spec, "properties.arguments", arguments) &&
               yyjson_mut_arr_add_strncpy(doc, only, name.ptr, name.len) &&
               tt_json_set(doc, spec, "properties.type",
@@ -212,9 +212,9 @@ static struct tt_str kind_name(struct tt_str type_name, bool is_lower, char out[
 
 static const char *plural_name(struct tt_str type_name, char out[NAME_SIZE_MAX + 8])
 {
-    char small[NAME_SIZE_MAX + 1];
-    bool ends_in_s = tt_str_ends(kind_name(type_name, true, small), TT_STR("s"));
-    (void)snprintf(out, NAME_SIZE_MAX + 8, "%s%s", small, ends_in_s ? "es" : "s");
+    char lower[NAME_SIZE_MAX + 1];
+    bool ends_in_s = tt_str_ends(kind_name(type_name, true, lower), TT_STR("s"));
+    (void)snprintf(out, NAME_SIZE_MAX + 8, "%s%s", lower, ends_in_s ? "es" : "s");
     return out;
 }
 

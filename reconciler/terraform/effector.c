@@ -36,12 +36,12 @@ struct work {
     struct tf_operation op;      /* once the session is ready */
     bool is_running;             /* op is in progress */
     bool is_cancelled;           /* the dispatcher cancelled the call */
-    bool is_given_up;            /* waiting only for the provider's exit reason */
-    bool is_forecast;            /* nothing is changed or stored */
+    bool is_aborted;            /* waiting only for the provider's exit reason */
+    bool is_preview;            /* nothing is changed or stored */
 };
 
 static const char *const goals[] = {
-    [TF_LOOK] = "look", [TF_APPLY] = "apply", [TF_DELETE] = "delete", [TF_READ_DATA] = "read"};
+    [TF_REFRESH] = "look", [TF_APPLY] = "apply", [TF_DELETE] = "delete", [TF_READ_DATA] = "read"};
 static const char *const actions[] = {[TF_NOTHING] = "None",
                                       [TF_CREATE] = "Create",
                                       [TF_UPDATE] = "Update",
@@ -61,15 +61,15 @@ static void finish(struct work *work, int code, struct tt_str message, struct tt
 }
 
 /* Fails the call. In a preview, TT_EINVALID is reserved for arguments that the provider rejects. */
-static void refuse(struct work *work, const struct tt_err *err)
+static void fail_call(struct work *work, const struct tt_err *err)
 {
-    bool is_unsaid =
-        work->is_forecast && err->code == TT_EINVALID && !tf_operation_is_refused(&work->op, err);
-    finish(work, is_unsaid ? TT_EUNAVAILABLE : err->code, tt_str_c(tt_err_cause(err)), TT_STR_NONE);
+    bool is_inconclusive =
+        work->is_preview && err->code == TT_EINVALID && !tf_operation_is_rejected(&work->op, err);
+    finish(work, is_inconclusive ? TT_EUNAVAILABLE : err->code, tt_str_c(tt_err_cause(err)), TT_STR_NONE);
 }
 
 /* Encrypts the state for the next request: {version, private, state}. */
-static int seal_state(struct work *work, struct tt_str *ret, struct tt_err *err)
+static int encrypt_state(struct work *work, struct tt_str *ret, struct tt_err *err)
 {
     const struct tf_operation *op = &work->op;
     TT_AUTO_BUF struct tt_buf text;
@@ -93,24 +93,24 @@ static int seal_state(struct work *work, struct tt_str *ret, struct tt_err *err)
 
 /* Writes the result. `with_attributes` includes the visible attributes, which can be read again
  * later. */
-static int write_result(struct work *work, bool has_all, struct tt_buf *buf, struct tt_err *err)
+static int write_result(struct work *work, bool with_attributes, struct tt_buf *buf, struct tt_err *err)
 {
     const struct tf_operation *op = &work->op;
     struct tt_json_writer w;
-    struct tt_str sealed = TT_STR("");
-    bool is_there = op->state != NULL && !yyjson_mut_is_null(op->state);
-    int r = is_there && op->goal != TF_READ_DATA ? seal_state(work, &sealed, err) : TT_OK;
+    struct tt_str encrypted = TT_STR("");
+    bool exists = op->state != NULL && !yyjson_mut_is_null(op->state);
+    int r = exists && op->goal != TF_READ_DATA ? encrypt_state(work, &encrypted, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
     tt_json_begin(&w, buf);
     tt_json_object(&w, NULL);
-    if (sealed.len > 0) {
-        tt_json_str(&w, "state", sealed);
+    if (encrypted.len > 0) {
+        tt_json_str(&w, "state", encrypted);
     }
-    if (is_there && has_all) {
+    if (exists && with_attributes) {
         tt_json_raw(&w, "attributes", TT_STR(""));
-        tt_json_mut_write(buf, tf_show(op->doc, op->schema.type, op->state));
+        tt_json_mut_write(buf, tf_redact(op->doc, op->schema.type, op->state));
     }
     if (op->changes != NULL) {
         tt_json_raw(&w, "changes", TT_STR(""));
@@ -120,9 +120,9 @@ static int write_result(struct work *work, bool has_all, struct tt_buf *buf, str
         tt_json_raw(&w, "forces", TT_STR(""));
         tt_json_mut_write(buf, op->forces);
     }
-    if (op->taken != NULL) {
+    if (op->derived != NULL) {
         tt_json_raw(&w, "arguments", TT_STR(""));
-        tt_json_mut_write(buf, op->taken);
+        tt_json_mut_write(buf, op->derived);
     }
     tt_json_c(&w, "action", actions[op->action]);
     tt_json_object_end(&w);
@@ -131,7 +131,7 @@ static int write_result(struct work *work, bool has_all, struct tt_buf *buf, str
 }
 
 /* Completes a preview with what the plan cannot derive itself: {action, why}. */
-static void tell_forecast(struct work *work)
+static void report_preview(struct work *work)
 {
     const struct tf_operation *op = &work->op;
     bool may_replace = yyjson_is_true(yyjson_obj_get(work->call->request, "mayReplace"));
@@ -161,7 +161,7 @@ static void tell_forecast(struct work *work)
     finish(work, TT_OK, TT_STR(""), tt_buf_view(&result));
 }
 
-static void tell_outcome(struct work *work, const struct tt_err *why)
+static void report_outcome(struct work *work, const struct tt_err *why)
 {
     TT_AUTO_BUF struct tt_buf result;
     struct tt_err err;
@@ -178,7 +178,7 @@ static void tell_outcome(struct work *work, const struct tt_err *why)
          * response. */
         finish(work, TT_ETIMEOUT, tt_str_c(tt_err_cause(&err)), TT_STR_NONE);
     } else if (r != TT_OK) {
-        refuse(work, &err);
+        fail_call(work, &err);
     } else {
         finish(work, why != NULL ? why->code : TT_OK,
                tt_str_c(why != NULL ? tt_err_cause(why) : ""), tt_buf_view(&result));
@@ -189,21 +189,21 @@ static void done(struct tf_operation *op, const struct tt_err *err)
 {
     struct work *work = op->ctx;
     work->is_running = false;
-    if (err == NULL && work->is_forecast) {
-        tell_forecast(work);
+    if (err == NULL && work->is_preview) {
+        report_preview(work);
     } else if (err == NULL || (op->is_applied && !op->is_lost)) {
-        tell_outcome(work, err);
+        report_outcome(work, err);
     } else if (!op->is_lost) {
-        refuse(work, err);
+        fail_call(work, err);
     } else if (work->is_cancelled) {
-        if (!work->is_forecast) { /* a preview's timeout may be too short */
+        if (!work->is_preview) { /* a preview's timeout may be too short */
             tf_session_retire(work->member.session);
         }
         finish(work, op->is_applied ? TT_ETIMEOUT : TT_EUNAVAILABLE,
                TT_STR("the provider did not respond in time"), TT_STR_NONE);
     } else {
-        work->is_given_up = true;
-        tf_session_give_up(&work->member);
+        work->is_aborted = true;
+        tf_session_abort(&work->member);
     }
 }
 
@@ -251,7 +251,7 @@ static void write_definitions(struct work *work, struct tt_json_writer *w, struc
     }
 }
 
-static void describe(struct work *work, const struct tt_err *refusal)
+static void describe(struct work *work, const struct tt_err *rejection)
 {
     TT_AUTO_BUF struct tt_buf result;
     struct tt_json_writer w;
@@ -264,8 +264,8 @@ static void describe(struct work *work, const struct tt_err *refusal)
     tt_json_array(&w, "definitions");
     write_definitions(work, &w, &problem);
     tt_json_array_end(&w);
-    if (refusal != NULL || problem.code != TT_OK) {
-        tt_json_c(&w, "problem", tt_err_cause(refusal != NULL ? refusal : &problem));
+    if (rejection != NULL || problem.code != TT_OK) {
+        tt_json_c(&w, "problem", tt_err_cause(rejection != NULL ? rejection : &problem));
     }
     tt_json_object_end(&w);
     finish(work, tt_buf_ok(&result) ? TT_OK : TT_ETOOLARGE, TT_STR(""),
@@ -307,7 +307,7 @@ static int settings_of(struct work *work, yyjson_val *given, yyjson_val *secrets
                         : TT_FAIL(err, TT_ETOOLARGE, "the arguments exceed the size limit");
 }
 
-static int take_private(struct work *work, struct tt_str base64, struct tt_err *err)
+static int load_private(struct work *work, struct tt_str base64, struct tt_err *err)
 {
     char *bytes = tt_arena_alloc(work->arena, base64.len + 1);
     ptrdiff_t size = bytes != NULL ? tt_base64_decode(base64, bytes, base64.len) : -1;
@@ -319,7 +319,7 @@ static int take_private(struct work *work, struct tt_str base64, struct tt_err *
 }
 
 /* Loads a state exported from Terraform. Only the key "attributes" is required. */
-static int take_foreign_state(struct work *work, struct tt_str secret, struct tt_err *err)
+static int load_imported_state(struct work *work, struct tt_str secret, struct tt_err *err)
 {
     struct tt_str ns = tt_json_get_str(work->call->request, "namespace");
     struct tt_str version = TT_STR("0"), private_text = TT_STR("");
@@ -331,17 +331,17 @@ static int take_foreign_state(struct work *work, struct tt_str secret, struct tt
     TT_IGNORE(tt_effect_secret(work->call, ns, secret, TT_STR("schema_version"), &version, NULL));
     TT_IGNORE(tt_effect_secret(work->call, ns, secret, TT_STR("private"), &private_text, NULL));
     return tt_str_to_i64(version, &work->op.state_version)
-               ? take_private(work, private_text, err)
+               ? load_private(work, private_text, err)
                : TT_FAIL(err, TT_EINVALID, "the imported schema_version is not a number");
 }
 
-static int take_own_state(struct work *work, struct tt_str sealed, struct tt_err *err)
+static int load_stored_state(struct work *work, struct tt_str encrypted, struct tt_err *err)
 {
     struct tt_str plain = TT_STR("");
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
-    int r = tt_effect_unseal(work->call, sealed, &plain, err);
+    int r = tt_effect_unseal(work->call, encrypted, &plain, err);
     r = r == TT_OK ? tt_json_read(work->arena, plain, &doc, err) : r;
     if (r != TT_OK) {
         return r;
@@ -354,19 +354,19 @@ static int take_own_state(struct work *work, struct tt_str sealed, struct tt_err
     }
     work->op.state_json = tt_str(state, text.len);
     work->op.state_version = tt_json_get_i64(root, "version", 0);
-    return take_private(work, tt_json_get_str(root, "private"), err);
+    return load_private(work, tt_json_get_str(root, "private"), err);
 }
 
 /* Loads the prior state. An apply without a stored state is a create, because the preceding refresh
  * found nothing. */
-static int take_state(struct work *work, struct tt_err *err)
+static int load_state(struct work *work, struct tt_err *err)
 {
-    struct tt_str sealed = tt_json_get_str(work->call->request, "state");
+    struct tt_str encrypted = tt_json_get_str(work->call->request, "state");
     struct tt_str foreign = tt_json_get_str(work->call->request, "importSecret");
-    if (sealed.len > 0) {
-        return take_own_state(work, sealed, err);
+    if (encrypted.len > 0) {
+        return load_stored_state(work, encrypted, err);
     }
-    return foreign.len > 0 && work->op.goal != TF_APPLY ? take_foreign_state(work, foreign, err)
+    return foreign.len > 0 && work->op.goal != TF_APPLY ? load_imported_state(work, foreign, err)
                                                         : TT_OK;
 }
 
@@ -381,7 +381,7 @@ static int start_operation(struct work *work, struct tt_err *err)
         (struct tf_operation){.session = work->member.session,
                               .arena = work->arena,
                               .type_name = tt_json_get_str(request, "type"),
-                              .takes_arguments = yyjson_obj_get(request, "arguments") == NULL &&
+                              .derives_arguments = yyjson_obj_get(request, "arguments") == NULL &&
                                                  (yyjson_obj_get(request, "import") != NULL ||
                                                   yyjson_obj_get(request, "importSecret") != NULL),
                               .import = tt_json_get_str(request, "import"),
@@ -390,7 +390,7 @@ static int start_operation(struct work *work, struct tt_err *err)
     for (size_t i = 0; i < sizeof goals / sizeof goals[0]; i++) {
         op->goal = tt_str_eq_c(goal, goals[i]) ? (enum tf_goal)i : op->goal;
     }
-    int r = take_state(work, err);
+    int r = load_state(work, err);
     if (r == TT_OK && op->goal == TF_APPLY) { /* create nothing whose state cannot be encrypted */
         struct tt_str unused;
         r = tt_effect_seal(work->call, TT_STR("{}"), &unused, err);
@@ -399,7 +399,7 @@ static int start_operation(struct work *work, struct tt_err *err)
         r = settings_of(work, yyjson_obj_get(request, "arguments"),
                         yyjson_obj_get(request, "argumentSecrets"), &op->arguments, err);
     }
-    if (r == TT_OK && work->is_forecast) {
+    if (r == TT_OK && work->is_preview) {
         tf_mark_unknown(op->arguments);
     }
     r = r == TT_OK ? tf_operation_start(op, err) : r;
@@ -412,16 +412,16 @@ static void ready(struct tf_member *member, const struct tt_err *problem)
     struct work *work = TT_CONTAINER_OF(member, struct work, member);
     struct tt_err err;
     tt_err_init(&err);
-    if (work->is_given_up) {
+    if (work->is_aborted) {
         finish(work, work->op.is_applied ? TT_ETIMEOUT : problem->code,
                tt_str_c(tt_err_cause(problem)), TT_STR_NONE);
     } else if (tt_str_eq_c(tt_json_get_str(work->call->request, "do"), "describe") &&
                tf_session_description(member->session) != NULL) {
         describe(work, problem);
     } else if (problem != NULL) {
-        refuse(work, problem);
+        fail_call(work, problem);
     } else if (start_operation(work, &err) != TT_OK) {
-        refuse(work, &err);
+        fail_call(work, &err);
     }
 }
 
@@ -430,11 +430,11 @@ static int join(struct terraform_effector *self, struct work *work, struct tt_er
 {
     yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
     yyjson_mut_val *settings = NULL;
-    struct tf_session_wish wish = {.sha256 = tt_json_get_str(provider, "sha256")};
+    struct tf_session_config config = {.sha256 = tt_json_get_str(provider, "sha256")};
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
     int r = tt_installed_find(self->dir, tt_json_get_str(provider, "program"), work->arena,
-                              &wish.path, err);
+                              &config.path, err);
     r = r == TT_OK ? settings_of(work, yyjson_obj_get(provider, "configuration"),
                                  yyjson_obj_get(provider, "secrets"), &settings, err)
                    : r;
@@ -442,8 +442,8 @@ static int join(struct terraform_effector *self, struct work *work, struct tt_er
         return r;
     }
     tt_json_mut_write(&text, settings);
-    wish.settings = tt_buf_view(&text);
-    return tt_buf_ok(&text) ? tf_session_join(self->host, &wish, &work->member, err)
+    config.settings = tt_buf_view(&text);
+    return tt_buf_ok(&text) ? tf_session_join(self->host, &config, &work->member, err)
                             : TT_FAIL(err, TT_ETOOLARGE, "the configuration is too large");
 }
 
@@ -465,7 +465,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     tt_err_init(&err);
     call->work = work;
     work->call = call;
-    work->is_forecast = tt_str_eq_c(tt_json_get_str(call->request, "do"), "foresee");
+    work->is_preview = tt_str_eq_c(tt_json_get_str(call->request, "do"), "foresee");
     work->member.ready = ready;
     work->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(work->arena);
@@ -473,7 +473,7 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     if (may_exist(call)) {
         finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"), TT_STR_NONE);
     } else if (join(self, work, &err) != TT_OK) {
-        refuse(work, &err);
+        fail_call(work, &err);
     }
 }
 
@@ -484,7 +484,7 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
     work->is_cancelled = true;
     if (work->is_running) {
         tf_operation_cancel(&work->op);
-    } else if (!work->is_given_up) {
+    } else if (!work->is_aborted) {
         finish(work, TT_EUNAVAILABLE, TT_STR("the provider was not ready in time"), TT_STR_NONE);
     }
 }
@@ -505,13 +505,13 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
     self->dir = env->providers_dir;
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
-                                      .share_max = SHARE_MAX,
+                                      .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
                                       .open = open_effector,
                                       .start = start,
                                       .cancel = cancel,
-                                      .foresees = TF_GROUP,
-                                      .foresee = resource_foresee,
+                                      .preview_group = TF_GROUP,
+                                      .prepare_preview = resource_preview,
                                       .close = close_effector};
     return &self->base;
 }

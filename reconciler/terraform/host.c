@@ -39,7 +39,7 @@ struct tf_host {
     struct tt_map *sessions;          /* owned: fingerprint → joinable session */
     struct tt_map *descriptions;      /* owned: checksum → owned struct tf_description */
     struct tt_timer tick;             /* until close */
-    size_t part_count;                /* one per session, plus one for the timer */
+    size_t refs;                /* one per session, plus one for the timer */
 };
 
 struct tf_session {
@@ -69,12 +69,12 @@ static const struct {
     }
 #define REPLY(name) &tutti__tfplugin__##name##_response__descriptor
     [TF_RPC_SCHEMA] = {SERVICE("GetSchema", "GetProviderSchema"), REPLY(schema)},
-    [TF_RPC_CHECK_CONFIGURATION] = {SERVICE("PrepareProviderConfig", "ValidateProviderConfig"),
+    [TF_RPC_VALIDATE_CONFIG] = {SERVICE("PrepareProviderConfig", "ValidateProviderConfig"),
                                     REPLY(provider_config)},
     [TF_RPC_CONFIGURE] = {SERVICE("Configure", "ConfigureProvider"), REPLY(diagnostics)},
-    [TF_RPC_CHECK] = {SERVICE("ValidateResourceTypeConfig", "ValidateResourceConfig"),
+    [TF_RPC_VALIDATE] = {SERVICE("ValidateResourceTypeConfig", "ValidateResourceConfig"),
                       REPLY(diagnostics)},
-    [TF_RPC_CHECK_DATA] = {SERVICE("ValidateDataSourceConfig", "ValidateDataResourceConfig"),
+    [TF_RPC_VALIDATE_DATA] = {SERVICE("ValidateDataSourceConfig", "ValidateDataResourceConfig"),
                            REPLY(diagnostics)},
     [TF_RPC_UPGRADE] = {SERVICE("UpgradeResourceState", "UpgradeResourceState"), REPLY(upgrade)},
     [TF_RPC_READ] = {SERVICE("ReadResource", "ReadResource"), REPLY(read)},
@@ -105,9 +105,9 @@ static const struct tt_sm_def machine = {"session", states, 6, is_sane};
 
 /* ---- teardown ---- */
 
-static void part_ended(struct tf_host *host)
+static void host_unref(struct tf_host *host)
 {
-    if (--host->part_count == 0) {
+    if (--host->refs == 0) {
         tt_process_runner_close(host->runner);
         tt_map_free(host->sessions);
         tt_map_free(host->descriptions);
@@ -123,7 +123,7 @@ static void session_free(struct tf_session *session)
     tf_description_free(session->description);
     tt_free(session->sha256);
     tt_free(session);
-    part_ended(host);
+    host_unref(host);
 }
 
 /* Prevents new members from joining the session. */
@@ -159,7 +159,7 @@ void tf_session_leave(struct tf_member *member)
 }
 
 /* Calls `ready` for each waiting member. A callback may remove itself or other members. */
-static void tell(struct tf_session *session)
+static void notify_members(struct tf_session *session)
 {
     const struct tt_err *err = session->err.code != TT_OK ? &session->err : NULL;
     session->member_count++; /* keeps the session alive during callbacks */
@@ -186,14 +186,14 @@ static void plugin_ended(void *ctx, const struct tt_err *err)
     }
     session->plugin = NULL;
     tt_sm_move(&session->sm, GONE);
-    tell(session);
+    notify_members(session);
 }
 
 /* ---- configuring ---- */
 
 static void advance(struct tf_session *session);
 
-static void answered(struct tt_unary *call, const struct tt_err *err)
+static void on_response(struct tt_unary *call, const struct tt_err *err)
 {
     struct tf_session *session = call->ctx;
     int r = TT_OK;
@@ -213,7 +213,7 @@ static void answered(struct tt_unary *call, const struct tt_err *err)
     if (r == TT_OK) {
         advance(session);
     } else {
-        tell(session);
+        notify_members(session);
     }
 }
 
@@ -227,7 +227,7 @@ static int write_settings(struct tf_session *session, struct tt_buf *buf, struct
     tt_arena_hold_secret(arena);
     int r = tf_description_schema(tf_session_description(session), TT_STR(""), arena, &schema, err);
     r = r == TT_OK ? tt_json_parse(arena, tt_secret_reveal(session->settings),
-                                   TT_JSON_DUPLICATES_REFUSE, NULL, &given, err)
+                                   TT_JSON_DUPLICATES_REJECT, NULL, &given, err)
                    : r;
     r = r == TT_OK ? tf_settings(given, schema.type, yyjson_mut_doc_get_root(given), &value, err)
                    : r;
@@ -237,7 +237,7 @@ static int write_settings(struct tf_session *session, struct tt_buf *buf, struct
     return r == TT_OK && !tt_buf_ok(buf) ? TT_FAIL(err, TT_ETOOLARGE, "exceeds the size limit") : r;
 }
 
-static int ask(struct tf_session *session, bool is_check, struct tt_err *err)
+static int send_config(struct tf_session *session, bool is_check, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf settings;
     tt_buf_init(&settings, TF_VALUE_SIZE_MAX);
@@ -253,9 +253,9 @@ static int ask(struct tf_session *session, bool is_check, struct tt_err *err)
     char version[] = TERRAFORM_VERSION;
     configure.terraform_version = version;
     configure.config = &value;
-    session->call = (struct tt_unary){.done = answered, .ctx = session};
+    session->call = (struct tt_unary){.done = on_response, .ctx = session};
     if (r == TT_OK) {
-        r = tf_session_call(session, is_check ? TF_RPC_CHECK_CONFIGURATION : TF_RPC_CONFIGURE,
+        r = tf_session_call(session, is_check ? TF_RPC_VALIDATE_CONFIG : TF_RPC_CONFIGURE,
                             is_check ? &check.base : &configure.base, &session->call, err);
     }
     if (settings.ptr != NULL) {
@@ -265,7 +265,7 @@ static int ask(struct tf_session *session, bool is_check, struct tt_err *err)
 }
 
 /* Loads the schema that an earlier session of this executable has cached. */
-static void recall(struct tf_session *session)
+static void load_cached_schema(struct tf_session *session)
 {
     const struct tf_description *known =
         tt_map_get(session->host->descriptions, tt_str_c(session->sha256));
@@ -276,7 +276,7 @@ static void recall(struct tf_session *session)
 
 /* Caches the schema for later sessions. A full cache evicts an arbitrary entry, because executables
  * get superseded. */
-static void remember(const struct tf_session *session)
+static void cache_schema(const struct tf_session *session)
 {
     struct tt_map *known = session->host->descriptions;
     struct tt_str key;
@@ -299,10 +299,10 @@ static void described(struct tt_grpc_call *call, const struct tt_err *err)
     }
     int r = tf_description_new(call->reply, &session->description, &session->err);
     if (r == TT_OK) {
-        remember(session);
+        cache_schema(session);
         advance(session);
     } else {
-        tell(session);
+        notify_members(session);
     }
 }
 
@@ -321,23 +321,23 @@ static void advance(struct tf_session *session)
 {
     uint32_t state = tt_sm_state(&session->sm);
     int r = TT_OK;
-    recall(session);
+    load_cached_schema(session);
     if (state == OPENING && session->description == NULL) {
         tt_sm_move(&session->sm, DESCRIBING);
         r = describe(session, &session->err);
     } else if (state == OPENING || state == DESCRIBING) {
         tt_sm_move(&session->sm, CHECKING);
-        r = ask(session, true, &session->err);
+        r = send_config(session, true, &session->err);
     } else if (state == CHECKING) {
         tt_sm_move(&session->sm, CONFIGURING);
-        r = ask(session, false, &session->err);
+        r = send_config(session, false, &session->err);
     } else {
         tt_secret_free(TT_TAKE(session->settings));
         tt_sm_move(&session->sm, READY);
-        tell(session);
+        notify_members(session);
     }
     if (r != TT_OK) {
-        tell(session);
+        notify_members(session);
     }
 }
 
@@ -348,10 +348,10 @@ static void plugin_opened(void *ctx)
 
 /* ---- members ---- */
 
-static void fingerprint_of(const struct tf_session_wish *wish, char out[DIGEST_SIZE])
+static void fingerprint_of(const struct tf_session_config *desired, char out[DIGEST_SIZE])
 {
     EVP_MD_CTX *md = EVP_MD_CTX_new();
-    const struct tt_str parts[] = {tt_str_c(wish->path), wish->sha256, wish->settings};
+    const struct tt_str parts[] = {tt_str_c(desired->path), desired->sha256, desired->settings};
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         uint64_t size = parts[i].len; /* length prefix, to keep the parts distinct */
@@ -363,7 +363,7 @@ static void fingerprint_of(const struct tf_session_wish *wish, char out[DIGEST_S
     EVP_MD_CTX_free(md);
 }
 
-static int new_session(struct tf_host *host, const struct tf_session_wish *wish,
+static int new_session(struct tf_host *host, const struct tf_session_config *desired,
                        const char fingerprint[DIGEST_SIZE], struct tf_session **ret,
                        struct tt_err *err)
 {
@@ -375,17 +375,17 @@ static int new_session(struct tf_host *host, const struct tf_session_wish *wish,
         return TT_FAIL(err, r, "the limit of %d running providers is reached", SESSIONS_MAX);
     }
     session->host = host;
-    session->sha256 = tt_str_xdup(wish->sha256);
-    session->settings = tt_secret_new(wish->settings);
+    session->sha256 = tt_str_xdup(desired->sha256);
+    session->settings = tt_secret_new(desired->settings);
     session->since_ms = tt_loop_now_ms(host->loop);
-    recall(session);
+    load_cached_schema(session);
     tt_list_init(&session->waiting);
     tt_err_init(&session->err);
-    host->part_count++;
+    host->refs++;
     const struct tf_plugin_config config = {.loop = host->loop,
                                             .runner = host->runner,
-                                            .path = wish->path,
-                                            .sha256 = wish->sha256,
+                                            .path = desired->path,
+                                            .sha256 = desired->sha256,
                                             .opened = plugin_opened,
                                             .ended = plugin_ended,
                                             .ctx = session};
@@ -395,13 +395,13 @@ static int new_session(struct tf_host *host, const struct tf_session_wish *wish,
     return TT_OK;
 }
 
-int tf_session_join(struct tf_host *host, const struct tf_session_wish *wish,
+int tf_session_join(struct tf_host *host, const struct tf_session_config *desired,
                     struct tf_member *member, struct tt_err *err)
 {
     char fingerprint[DIGEST_SIZE];
-    fingerprint_of(wish, fingerprint);
+    fingerprint_of(desired, fingerprint);
     struct tf_session *session = tt_map_get(host->sessions, tt_str(fingerprint, DIGEST_SIZE));
-    int r = session == NULL ? new_session(host, wish, fingerprint, &session, err) : TT_OK;
+    int r = session == NULL ? new_session(host, desired, fingerprint, &session, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
@@ -424,7 +424,7 @@ void tf_session_retire(struct tf_session *session)
     }
 }
 
-void tf_session_give_up(struct tf_member *member)
+void tf_session_abort(struct tf_member *member)
 {
     struct tf_session *session = member->session;
     TT_ASSERT(tt_list_empty(&member->link));
@@ -484,7 +484,7 @@ struct tf_host *tf_host_new(struct tt_loop *loop)
     host->runner = tt_process_runner_new(loop, &config);
     host->sessions = tt_map_new(SESSIONS_MAX, NULL);
     host->descriptions = tt_map_new(DESCRIPTIONS_MAX, tf_description_free);
-    host->part_count = 1;
+    host->refs = 1;
     tt_timer_init(&host->tick, loop, on_tick);
     tt_timer_start(&host->tick, TICK_MS, TICK_MS);
     return host;
@@ -492,7 +492,7 @@ struct tf_host *tf_host_new(struct tt_loop *loop)
 
 static void tick_closed(struct tt_timer *timer)
 {
-    part_ended(TT_CONTAINER_OF(timer, struct tf_host, tick));
+    host_unref(TT_CONTAINER_OF(timer, struct tf_host, tick));
 }
 
 void tf_host_close(struct tf_host *host)

@@ -15,10 +15,10 @@
 
 enum tf_rpc {
     TF_RPC_SCHEMA,
-    TF_RPC_CHECK_CONFIGURATION,
+    TF_RPC_VALIDATE_CONFIG,
     TF_RPC_CONFIGURE,
-    TF_RPC_CHECK,
-    TF_RPC_CHECK_DATA,
+    TF_RPC_VALIDATE,
+    TF_RPC_VALIDATE_DATA,
     TF_RPC_UPGRADE,
     TF_RPC_READ,
     TF_RPC_PLAN,
@@ -33,7 +33,7 @@ struct tf_host *tf_host_new(struct tt_loop *loop);
 /* Stops all providers and frees the host once they have exited. No session may have members. */
 void tf_host_close(struct tf_host *host);
 
-struct tf_session_wish {
+struct tf_session_config {
     const char *path;       /* the executable; see provider/installed.h */
     struct tt_str sha256;   /* its required checksum */
     struct tt_str settings; /* the configuration as JSON, including secrets */
@@ -46,13 +46,13 @@ struct tf_member {
     void (*ready)(struct tf_member *member, const struct tt_err *err);
 };
 /* Joins or starts the session. On failure, `ready` is not called and there is nothing to leave. */
-int tf_session_join(struct tf_host *host, const struct tf_session_wish *wish,
+int tf_session_join(struct tf_host *host, const struct tf_session_config *desired,
                     struct tf_member *member, struct tt_err *err) TT_MUST_USE;
 /* Leaves the session. If `ready` has not been called yet, it never will be. */
 void tf_session_leave(struct tf_member *member);
 /* Stops the process after a call ended without a response. `ready` is called again, with the
  * reason. */
-void tf_session_give_up(struct tf_member *member);
+void tf_session_abort(struct tf_member *member);
 /* Retires the session after a call timed out. New members get a new process, and this one stops
  * with its last member. */
 void tf_session_retire(struct tf_session *session);

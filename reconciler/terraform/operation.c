@@ -3,14 +3,14 @@
  * provider unchanged. */
 #include "reconciler/terraform/operation.h"
 
-enum step { IMPORT, UPGRADE, READ, CHECK, PLAN, PLAN_DELETION, APPLY, CHECK_DATA, DATA, DONE };
+enum step { IMPORT, UPGRADE, READ, VALIDATE, PLAN, PLAN_DELETION, APPLY, VALIDATE_DATA, DATA, DONE };
 
 #define NIL "\xc0" /* null in MessagePack */
 /* Limit for a new resource's state, which must fit into the next request, encrypted and with its
  * arguments. */
 enum { PLANNED_SIZE_MAX = 100 << 10 };
 
-struct asking {
+struct request_ctx {
     struct tf_operation *op; /* borrowed */
     enum step step;
     struct tt_err *err;      /* borrowed */
@@ -32,7 +32,7 @@ static ProtobufCBinaryData binary(struct tt_str bytes)
     return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.ptr};
 }
 
-static int keep(struct tf_operation *op, ProtobufCBinaryData bytes, struct tt_str *ret,
+static int copy_bytes(struct tf_operation *op, ProtobufCBinaryData bytes, struct tt_str *ret,
                 struct tt_err *err)
 {
     char *copy =
@@ -48,12 +48,12 @@ static int write_value(struct tf_operation *op, yyjson_mut_val *value, struct tt
     tt_buf_init(&bytes, TF_VALUE_SIZE_MAX);
     tf_value_write(&bytes, op->schema.type, value);
     return tt_buf_ok(&bytes) && value != NULL
-               ? keep(op, (ProtobufCBinaryData){bytes.len, (uint8_t *)bytes.ptr}, ret, err)
+               ? copy_bytes(op, (ProtobufCBinaryData){bytes.len, (uint8_t *)bytes.ptr}, ret, err)
                : TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
 }
 
 /* Copies and decodes a MessagePack value of a response. A value in JSON is an error. */
-static int take_value(struct tf_operation *op, const Tutti__Tfplugin__DynamicValue *value,
+static int read_value(struct tf_operation *op, const Tutti__Tfplugin__DynamicValue *value,
                       struct tt_str *ret_bytes, yyjson_mut_val **ret_value, struct tt_err *err)
 {
     struct tt_str none = TT_STR(NIL);
@@ -65,143 +65,143 @@ static int take_value(struct tf_operation *op, const Tutti__Tfplugin__DynamicVal
                    : TT_FAIL(err, TT_EPROTO,
                              "the provider responded in JSON, which is not supported");
     }
-    int r = keep(op, value->msgpack, ret_bytes, err);
+    int r = copy_bytes(op, value->msgpack, ret_bytes, err);
     return r == TT_OK ? tf_value_read(op->doc, op->schema.type, *ret_bytes, ret_value, err) : r;
 }
 
-static bool is_there(const struct tf_operation *op)
+static bool exists(const struct tf_operation *op)
 {
     return op->state != NULL && !yyjson_mut_is_null(op->state);
 }
 
 /* ---- requests ---- */
 
-static int send_call(struct asking *ask, enum tf_rpc rpc, const ProtobufCMessage *request)
+static int send_call(struct request_ctx *ctx, enum tf_rpc rpc, const ProtobufCMessage *request)
 {
-    return tf_session_call(ask->op->session, rpc, request, &ask->op->call, ask->err);
+    return tf_session_call(ctx->op->session, rpc, request, &ctx->op->call, ctx->err);
 }
 
-static int ask_import(struct asking *ask)
+static int send_import(struct request_ctx *ctx)
 {
     Tutti__Tfplugin__ImportRequest request;
     tutti__tfplugin__import_request__init(&request);
-    request.type_name = ask->type_name;
-    request.id = tt_arena_strndup(ask->op->arena, ask->op->import.ptr, ask->op->import.len);
-    return request.id != NULL ? send_call(ask, TF_RPC_IMPORT, &request.base)
-                              : TT_FAIL(ask->err, TT_ETOOLARGE, "the ID is too long");
+    request.type_name = ctx->type_name;
+    request.id = tt_arena_strndup(ctx->op->arena, ctx->op->import.ptr, ctx->op->import.len);
+    return request.id != NULL ? send_call(ctx, TF_RPC_IMPORT, &request.base)
+                              : TT_FAIL(ctx->err, TT_ETOOLARGE, "the ID is too long");
 }
 
-static int ask_upgrade(struct asking *ask)
+static int send_upgrade(struct request_ctx *ctx)
 {
     Tutti__Tfplugin__RawState state;
     Tutti__Tfplugin__UpgradeRequest request;
     tutti__tfplugin__raw_state__init(&state);
     tutti__tfplugin__upgrade_request__init(&request);
-    state.json = binary(ask->op->state_json);
-    request.type_name = ask->type_name;
-    request.version = ask->op->state_version;
+    state.json = binary(ctx->op->state_json);
+    request.type_name = ctx->type_name;
+    request.version = ctx->op->state_version;
     request.raw_state = &state;
-    return send_call(ask, TF_RPC_UPGRADE, &request.base);
+    return send_call(ctx, TF_RPC_UPGRADE, &request.base);
 }
 
-static int ask_read(struct asking *ask)
+static int send_read(struct request_ctx *ctx)
 {
-    Tutti__Tfplugin__DynamicValue state = value_of(ask->op->state_bytes);
+    Tutti__Tfplugin__DynamicValue state = value_of(ctx->op->state_bytes);
     Tutti__Tfplugin__ReadRequest request;
     tutti__tfplugin__read_request__init(&request);
-    request.type_name = ask->type_name;
+    request.type_name = ctx->type_name;
     request.current_state = &state;
-    request.private_ = binary(ask->op->private_bytes);
-    return send_call(ask, TF_RPC_READ, &request.base);
+    request.private_ = binary(ctx->op->private_bytes);
+    return send_call(ctx, TF_RPC_READ, &request.base);
 }
 
 /* Derives the missing arguments from the state. op->derived excludes the given ones, which may be
  * secrets. */
-static int take_arguments(struct tf_operation *op, struct tt_err *err)
+static int derive_arguments(struct tf_operation *op, struct tt_err *err)
 {
-    yyjson_mut_val *all = tt_json_copy(op->doc, op->arguments), *taken = yyjson_mut_obj(op->doc);
+    yyjson_mut_val *all = tt_json_copy(op->doc, op->arguments), *derived = yyjson_mut_obj(op->doc);
     size_t i, n;
     yyjson_mut_val *key, *item;
-    if (all == NULL || taken == NULL) {
+    if (all == NULL || derived == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
     }
-    int r = tf_settings_of(op->doc, op->schema.type, op->state, all, err);
+    int r = tf_settings_derive(op->doc, op->schema.type, op->state, all, err);
     yyjson_mut_obj_foreach(all, i, n, key, item)
     {
         struct tt_str name = tt_json_mut_str_of(key);
         if (r == TT_OK && tt_json_member(op->arguments, name) == NULL &&
-            !tt_json_put(op->doc, taken, name, tt_json_copy(op->doc, item))) {
+            !tt_json_put(op->doc, derived, name, tt_json_copy(op->doc, item))) {
             return TT_FAIL(err, TT_ETOOLARGE, "the resource's values are too large");
         }
     }
     op->arguments = all;
-    op->taken = taken;
+    op->derived = derived;
     return r;
 }
 
 /* Sends a request that has only the configuration: a validation, or a data source read. */
-static int ask_with_config(struct asking *ask)
+static int send_config(struct request_ctx *ctx)
 {
     Tutti__Tfplugin__DynamicValue config;
     Tutti__Tfplugin__TypeConfig request;
-    struct tf_operation *op = ask->op;
-    int r = op->takes_arguments && is_there(op) ? take_arguments(op, ask->err) : TT_OK;
-    r = r == TT_OK ? tf_settings(op->doc, op->schema.type, op->arguments, &op->settings, ask->err)
+    struct tf_operation *op = ctx->op;
+    int r = op->derives_arguments && exists(op) ? derive_arguments(op, ctx->err) : TT_OK;
+    r = r == TT_OK ? tf_settings(op->doc, op->schema.type, op->arguments, &op->settings, ctx->err)
                    : r;
-    r = r == TT_OK ? write_value(op, op->settings, &op->config, ask->err) : r;
+    r = r == TT_OK ? write_value(op, op->settings, &op->config, ctx->err) : r;
     if (r != TT_OK) {
         return r;
     }
     config = value_of(op->config);
     tutti__tfplugin__type_config__init(&request);
-    request.type_name = ask->type_name;
+    request.type_name = ctx->type_name;
     request.config = &config;
-    return send_call(ask,
-                     ask->step == CHECK        ? TF_RPC_CHECK
-                     : ask->step == CHECK_DATA ? TF_RPC_CHECK_DATA
+    return send_call(ctx,
+                     ctx->step == VALIDATE        ? TF_RPC_VALIDATE
+                     : ctx->step == VALIDATE_DATA ? TF_RPC_VALIDATE_DATA
                                                : TF_RPC_DATA,
                      &request.base);
 }
 
-static int ask_plan(struct asking *ask)
+static int send_plan(struct request_ctx *ctx)
 {
-    struct tf_operation *op = ask->op;
+    struct tf_operation *op = ctx->op;
     Tutti__Tfplugin__PlanRequest request;
     struct tt_str proposed = TT_STR(NIL), none = TT_STR(NIL);
     int r = TT_OK;
-    if (ask->step == PLAN) {
-        yyjson_mut_val *prior = is_there(op) ? op->state : NULL;
+    if (ctx->step == PLAN) {
+        yyjson_mut_val *prior = exists(op) ? op->state : NULL;
         r = write_value(op, tf_propose(op->doc, op->schema.type, prior, op->settings), &proposed,
-                        ask->err);
+                        ctx->err);
     }
-    Tutti__Tfplugin__DynamicValue prior = value_of(is_there(op) ? op->state_bytes : none);
-    Tutti__Tfplugin__DynamicValue wanted = value_of(proposed);
-    Tutti__Tfplugin__DynamicValue config = value_of(ask->step == PLAN ? op->config : none);
+    Tutti__Tfplugin__DynamicValue prior = value_of(exists(op) ? op->state_bytes : none);
+    Tutti__Tfplugin__DynamicValue proposal = value_of(proposed);
+    Tutti__Tfplugin__DynamicValue config = value_of(ctx->step == PLAN ? op->config : none);
     tutti__tfplugin__plan_request__init(&request);
-    request.type_name = ask->type_name;
+    request.type_name = ctx->type_name;
     request.prior_state = &prior;
-    request.proposed_new_state = &wanted;
+    request.proposed_new_state = &proposal;
     request.config = &config;
     request.prior_private = binary(op->private_bytes);
-    return r == TT_OK ? send_call(ask, TF_RPC_PLAN, &request.base) : r;
+    return r == TT_OK ? send_call(ctx, TF_RPC_PLAN, &request.base) : r;
 }
 
-static int ask_apply(struct asking *ask)
+static int send_apply(struct request_ctx *ctx)
 {
-    struct tf_operation *op = ask->op;
+    struct tf_operation *op = ctx->op;
     struct tt_str none = TT_STR(NIL);
     bool is_deletion = op->goal == TF_DELETE;
     Tutti__Tfplugin__ApplyRequest request;
-    Tutti__Tfplugin__DynamicValue prior = value_of(is_there(op) ? op->state_bytes : none);
+    Tutti__Tfplugin__DynamicValue prior = value_of(exists(op) ? op->state_bytes : none);
     Tutti__Tfplugin__DynamicValue planned = value_of(is_deletion ? none : op->planned);
     Tutti__Tfplugin__DynamicValue config = value_of(is_deletion ? none : op->config);
     tutti__tfplugin__apply_request__init(&request);
-    request.type_name = ask->type_name;
+    request.type_name = ctx->type_name;
     request.prior_state = &prior;
     request.planned_state = &planned;
     request.config = &config;
     request.planned_private = binary(op->planned_private);
-    int r = send_call(ask, TF_RPC_APPLY, &request.base);
+    int r = send_call(ctx, TF_RPC_APPLY, &request.base);
     op->is_applied = r == TT_OK;
     return r;
 }
@@ -212,16 +212,16 @@ static int ask_apply(struct asking *ask)
 static enum step after_read(struct tf_operation *op)
 {
     if (op->goal != TF_DELETE) {
-        return CHECK;
+        return VALIDATE;
     }
-    if (!is_there(op)) {
+    if (!exists(op)) {
         return DONE;
     }
     op->planned_private = op->private_bytes;
     return tf_session_description(op->session)->plans_deletion ? PLAN_DELETION : APPLY;
 }
 
-static int hear_import(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_import(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__ImportResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
@@ -229,8 +229,8 @@ static int hear_import(struct tf_operation *op, enum step *ret_next, struct tt_e
         const Tutti__Tfplugin__ImportedResource *found = reply->imported_resources[i];
         if (tt_str_eq_c(op->type_name, found->type_name)) {
             *ret_next = READ;
-            r = take_value(op, found->state, &op->state_bytes, &op->state, err);
-            return r == TT_OK ? keep(op, found->private_, &op->private_bytes, err) : r;
+            r = read_value(op, found->state, &op->state_bytes, &op->state, err);
+            return r == TT_OK ? copy_bytes(op, found->private_, &op->private_bytes, err) : r;
         }
     }
     return r != TT_OK ? r
@@ -238,22 +238,22 @@ static int hear_import(struct tf_operation *op, enum step *ret_next, struct tt_e
                                 TT_STR_ARG(op->import));
 }
 
-static int hear_upgrade(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_upgrade(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__UpgradeResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
     *ret_next = READ;
-    return r == TT_OK ? take_value(op, reply->upgraded_state, &op->state_bytes, &op->state, err)
+    return r == TT_OK ? read_value(op, reply->upgraded_state, &op->state_bytes, &op->state, err)
                       : r;
 }
 
-static int hear_read(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__ReadResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
-    r = r == TT_OK ? take_value(op, reply->new_state, &op->state_bytes, &op->state, err) : r;
-    r = r == TT_OK ? keep(op, reply->private_, &op->private_bytes, err) : r;
-    if (r == TT_OK && !is_there(op) && op->import.len > 0 && op->state_json.len == 0) {
+    r = r == TT_OK ? read_value(op, reply->new_state, &op->state_bytes, &op->state, err) : r;
+    r = r == TT_OK ? copy_bytes(op, reply->private_, &op->private_bytes, err) : r;
+    if (r == TT_OK && !exists(op) && op->import.len > 0 && op->state_json.len == 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s",
                        TT_STR_ARG(op->import));
     }
@@ -261,7 +261,7 @@ static int hear_read(struct tf_operation *op, enum step *ret_next, struct tt_err
     return r;
 }
 
-static int hear_check(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_validate(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__DiagnosticsResponse *reply = (const void *)op->call.reply;
     *ret_next = op->goal == TF_READ_DATA ? DATA : PLAN;
@@ -269,11 +269,11 @@ static int hear_check(struct tf_operation *op, enum step *ret_next, struct tt_er
 }
 
 /* Records the names of the attributes that differ. */
-static bool note_changes(struct tf_operation *op, yyjson_mut_val *planned)
+static bool record_changes(struct tf_operation *op, yyjson_mut_val *planned)
 {
     bool ok = true;
     op->changes = yyjson_mut_arr(op->doc);
-    for (size_t i = 0; ok && is_there(op) && i < op->schema.type->field_count; i++) {
+    for (size_t i = 0; ok && exists(op) && i < op->schema.type->field_count; i++) {
         struct tt_str name = op->schema.type->fields[i].name;
         if (!tt_json_equal(tt_json_member(op->state, name), tt_json_member(planned, name))) {
             ok = yyjson_mut_arr_add_strncpy(op->doc, op->changes, name.ptr, name.len);
@@ -295,7 +295,7 @@ static bool is_forced(const Tutti__Tfplugin__PlanResponse *reply, struct tt_str 
 
 /* Records the changes that force a replacement. Providers list such paths even if they are
  * unchanged. */
-static bool note_forces(struct tf_operation *op, const Tutti__Tfplugin__PlanResponse *reply)
+static bool record_forces(struct tf_operation *op, const Tutti__Tfplugin__PlanResponse *reply)
 {
     size_t i, n;
     yyjson_mut_val *name;
@@ -309,20 +309,20 @@ static bool note_forces(struct tf_operation *op, const Tutti__Tfplugin__PlanResp
     return ok && op->forces != NULL;
 }
 
-static int hear_plan(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
     yyjson_mut_val *planned = NULL;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
-    r = r == TT_OK ? take_value(op, reply->planned_state, &op->planned, &planned, err) : r;
-    r = r == TT_OK ? keep(op, reply->planned_private, &op->planned_private, err) : r;
+    r = r == TT_OK ? read_value(op, reply->planned_state, &op->planned, &planned, err) : r;
+    r = r == TT_OK ? copy_bytes(op, reply->planned_private, &op->planned_private, err) : r;
     if (r != TT_OK) {
         return r;
     }
-    if (!note_changes(op, planned) || !note_forces(op, reply)) {
+    if (!record_changes(op, planned) || !record_forces(op, reply)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large");
     }
-    op->action = !is_there(op)                           ? TF_CREATE
+    op->action = !exists(op)                           ? TF_CREATE
                  : yyjson_mut_arr_size(op->changes) == 0 ? TF_NOTHING
                  : yyjson_mut_arr_size(op->forces) > 0   ? TF_REPLACE
                                                          : TF_UPDATE;
@@ -332,28 +332,28 @@ static int hear_plan(struct tf_operation *op, enum step *ret_next, struct tt_err
     }
     /* A resource that was deleted since the refresh is created by a new request without a state.
      * Otherwise an interrupted create would be mistaken for an update. */
-    bool is_doable =
+    bool can_apply =
         op->action == TF_UPDATE || (op->action == TF_CREATE && op->state_json.len == 0);
-    *ret_next = op->goal == TF_APPLY && is_doable ? APPLY : DONE;
+    *ret_next = op->goal == TF_APPLY && can_apply ? APPLY : DONE;
     return TT_OK;
 }
 
-static int hear_plan_deletion(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_plan_deletion(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
     *ret_next = APPLY;
-    return r == TT_OK ? keep(op, reply->planned_private, &op->planned_private, err) : r;
+    return r == TT_OK ? copy_bytes(op, reply->planned_private, &op->planned_private, err) : r;
 }
 
 /* A response may have both a state and an error; both are kept. */
-static int hear_apply(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_apply(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__ApplyResponse *reply = (const void *)op->call.reply;
-    if (take_value(op, reply->new_state, &op->state_bytes, &op->state, err) != TT_OK) {
+    if (read_value(op, reply->new_state, &op->state_bytes, &op->state, err) != TT_OK) {
         return TT_FAIL(err, TT_ETIMEOUT, "the change was applied, but the provider's response cannot be decoded");
     }
-    int r = keep(op, reply->private_, &op->private_bytes, err);
+    int r = copy_bytes(op, reply->private_, &op->private_bytes, err);
     r = r == TT_OK ? tf_diagnose(reply->diagnostics, reply->n_diagnostics, err) : r;
     if (r == TT_OK) {
         op->action = TF_NOTHING;
@@ -364,48 +364,48 @@ static int hear_apply(struct tf_operation *op, enum step *ret_next, struct tt_er
     return r;
 }
 
-static int hear_data(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
+static int handle_data(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__DataResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
     *ret_next = DONE;
-    return r == TT_OK ? take_value(op, reply->state, &op->state_bytes, &op->state, err) : r;
+    return r == TT_OK ? read_value(op, reply->state, &op->state_bytes, &op->state, err) : r;
 }
 
 /* ---- steps ---- */
 
 static const struct {
-    int (*ask)(struct asking *ask); /* sends the request */
+    int (*send)(struct request_ctx *send); /* sends the request */
     /* Reads the response in op->call.reply and chooses the next step. */
-    int (*hear)(struct tf_operation *op, enum step *ret_next, struct tt_err *err);
+    int (*handle)(struct tf_operation *op, enum step *ret_next, struct tt_err *err);
 } steps[DONE] = {
-    [IMPORT] = {ask_import, hear_import},  [UPGRADE] = {ask_upgrade, hear_upgrade},
-    [READ] = {ask_read, hear_read},        [CHECK] = {ask_with_config, hear_check},
-    [PLAN] = {ask_plan, hear_plan},        [PLAN_DELETION] = {ask_plan, hear_plan_deletion},
-    [APPLY] = {ask_apply, hear_apply},     [CHECK_DATA] = {ask_with_config, hear_check},
-    [DATA] = {ask_with_config, hear_data},
+    [IMPORT] = {send_import, handle_import},  [UPGRADE] = {send_upgrade, handle_upgrade},
+    [READ] = {send_read, handle_read},        [VALIDATE] = {send_config, handle_validate},
+    [PLAN] = {send_plan, handle_plan},        [PLAN_DELETION] = {send_plan, handle_plan_deletion},
+    [APPLY] = {send_apply, handle_apply},     [VALIDATE_DATA] = {send_config, handle_validate},
+    [DATA] = {send_config, handle_data},
 };
 
-static void answered(struct tt_unary *call, const struct tt_err *err);
+static void on_response(struct tt_unary *call, const struct tt_err *err);
 
-static int go(struct tf_operation *op, enum step step, struct tt_err *err)
+static int start_step(struct tf_operation *op, enum step step, struct tt_err *err)
 {
     struct tt_str name = op->type_name;
     name = tt_str_skip(name,
                        tt_str_starts(name, TT_STR(TF_DATA_PREFIX)) ? sizeof TF_DATA_PREFIX - 1 : 0);
-    struct asking ask = {.op = op,
+    struct request_ctx ctx = {.op = op,
                          .step = step,
                          .err = err,
                          .type_name = tt_arena_strndup(op->arena, name.ptr, name.len)};
     op->step = (int)step;
-    op->call = (struct tt_unary){.done = answered, .ctx = op};
-    return ask.type_name != NULL ? steps[step].ask(&ask)
+    op->call = (struct tt_unary){.done = on_response, .ctx = op};
+    return ctx.type_name != NULL ? steps[step].send(&ctx)
                                  : TT_FAIL(err, TT_ETOOLARGE, "the type name is too long");
 }
 
 /* Converts an RPC error or undecodable response from a provider that is still running. For an
  * apply, the outcome is unknown (TT_ETIMEOUT). */
-static const struct tt_err *refusal(const struct tf_operation *op, const struct tt_err *err,
+static const struct tt_err *call_error(const struct tf_operation *op, const struct tt_err *err,
                                     struct tt_err *own)
 {
     int code = err->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : err->code;
@@ -413,22 +413,22 @@ static const struct tt_err *refusal(const struct tf_operation *op, const struct 
     return own;
 }
 
-static void answered(struct tt_unary *call, const struct tt_err *err)
+static void on_response(struct tt_unary *call, const struct tt_err *err)
 {
     struct tf_operation *op = call->ctx;
     enum step next = DONE;
     struct tt_err own;
     tt_err_init(&own);
     if (err != NULL) {
-        op->is_lost = call->grpc.status < 0 && call->grpc.broken == 0;
+        op->is_lost = call->grpc.status < 0 && call->grpc.decode_error == 0;
         tt_unary_fini(call);
-        op->done(op, op->is_lost ? err : refusal(op, err, &own));
+        op->done(op, op->is_lost ? err : call_error(op, err, &own));
         return;
     }
-    int r = steps[op->step].hear(op, &next, &own);
+    int r = steps[op->step].handle(op, &next, &own);
     tt_unary_fini(call);
     if (r == TT_OK && next != DONE) {
-        r = go(op, next, &own);
+        r = start_step(op, next, &own);
         if (r == TT_OK) {
             return;
         }
@@ -449,18 +449,18 @@ int tf_operation_start(struct tf_operation *op, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    return go(op,
-              op->goal == TF_READ_DATA ? CHECK_DATA
+    return start_step(op,
+              op->goal == TF_READ_DATA ? VALIDATE_DATA
               : op->state_json.len > 0 ? UPGRADE
               : op->goal == TF_DELETE  ? READ
               : op->import.len > 0     ? IMPORT
-                                       : CHECK,
+                                       : VALIDATE,
               err);
 }
 
-bool tf_operation_is_refused(const struct tf_operation *op, const struct tt_err *err)
+bool tf_operation_is_rejected(const struct tf_operation *op, const struct tt_err *err)
 {
-    return err->code == TT_EINVALID && (op->step == CHECK || op->step == PLAN);
+    return err->code == TT_EINVALID && (op->step == VALIDATE || op->step == PLAN);
 }
 
 void tf_operation_cancel(struct tf_operation *op)

@@ -15,7 +15,7 @@
 #include "reconciler/terraform/host.h"
 #include "reconciler/terraform/settings.h"
 
-enum tf_goal { TF_LOOK, TF_APPLY, TF_DELETE, TF_READ_DATA };
+enum tf_goal { TF_REFRESH, TF_APPLY, TF_DELETE, TF_READ_DATA };
 enum tf_action { TF_NOTHING, TF_CREATE, TF_UPDATE, TF_REPLACE };
 
 struct tf_operation {
@@ -25,7 +25,7 @@ struct tf_operation {
     enum tf_goal goal;
     struct tt_str type_name;     /* "time_static", "data.aws_ami" */
     yyjson_mut_val *arguments;   /* may be NULL */
-    bool takes_arguments;        /* derive missing arguments from the state */
+    bool derives_arguments;        /* derive missing arguments from the state */
     struct tt_str import;        /* ID to import, or empty */
     struct tt_str state_json;    /* the prior state, or empty */
     int64_t state_version;       /* schema version of state_json */
@@ -38,7 +38,7 @@ struct tf_operation {
     enum tf_action action;   /* the pending action */
     yyjson_mut_val *changes; /* names of the changed attributes */
     yyjson_mut_val *forces;  /* the changes that force a replacement */
-    yyjson_mut_val *taken;   /* arguments derived from the state, or NULL */
+    yyjson_mut_val *derived;   /* arguments derived from the state, or NULL */
     bool is_applied;         /* an apply request was sent */
     bool is_lost;            /* a call got no response: exited or cancelled */
     /* Private. */
@@ -54,7 +54,7 @@ struct tf_operation {
 /* Starts the operation. On failure, `done` is not called. */
 int tf_operation_start(struct tf_operation *op, struct tt_err *err) TT_MUST_USE;
 /* Reports whether `err` means that the provider rejected the arguments. */
-bool tf_operation_is_refused(const struct tf_operation *op, const struct tt_err *err);
+bool tf_operation_is_rejected(const struct tf_operation *op, const struct tt_err *err);
 void tf_operation_cancel(struct tf_operation *op); /* `done` is still called */
 
 #endif

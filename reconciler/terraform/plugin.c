@@ -61,8 +61,8 @@ static const struct tt_sm_def machine = {"provider", states, 4, is_sane};
 static void closed(void *ctx)
 {
     struct tf_plugin *plugin = ctx;
-    bool was_wished = plugin->is_stopped && plugin->err.code == TT_OK;
-    plugin->config.ended(plugin->config.ctx, was_wished ? NULL : &plugin->err);
+    bool was_requested = plugin->is_stopped && plugin->err.code == TT_OK;
+    plugin->config.ended(plugin->config.ctx, was_requested ? NULL : &plugin->err);
     tt_sm_fini(&plugin->sm);
     tt_free(plugin->path);
     tt_free(plugin->sha256);
@@ -80,7 +80,7 @@ static void end(struct tf_plugin *plugin)
 }
 
 /* Returns a Go program's panic or fatal error line, or "". */
-static struct tt_str last_words(struct tt_str log)
+static struct tt_str crash_message(struct tt_str log)
 {
     static const char *const marks[] = {"panic: ", "fatal error: "};
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
@@ -94,22 +94,22 @@ static struct tt_str last_words(struct tt_str log)
     return TT_STR("");
 }
 
-static void process_ended(void *ctx, const struct tt_process_end *how)
+static void process_ended(void *ctx, const struct tt_process_end *result)
 {
     struct tf_plugin *plugin = ctx;
-    struct tt_str words = last_words(how->log);
+    struct tt_str crash = crash_message(result->log);
     /* The process may have been stopped because it was already crashing. */
-    bool is_ours = plugin->is_stopped && how->code != TT_OK && words.len == 0;
+    bool is_requested = plugin->is_stopped && result->code != TT_OK && crash.len == 0;
     plugin->process = NULL;
-    if (plugin->err.code == TT_OK && words.len > 0) {
+    if (plugin->err.code == TT_OK && crash.len > 0) {
         TT_IGNORE(TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %.*s",
-                          TT_STR_ARG(words)));
-    } else if (plugin->err.code == TT_OK && !is_ours) {
+                          TT_STR_ARG(crash)));
+    } else if (plugin->err.code == TT_OK && !is_requested) {
         TT_IGNORE(
-            how->code != TT_OK
-                ? TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %s", how->message)
+            result->code != TT_OK
+                ? TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited: %s", result->message)
                 : TT_FAIL(&plugin->err, TT_EUNAVAILABLE, "the provider exited with status %d",
-                          how->exit_status));
+                          result->exit_status));
     }
     end(plugin);
 }
@@ -162,7 +162,7 @@ static int open_client(struct tf_plugin *plugin, struct tt_str path, struct tt_e
     return tt_http_client_new(&config, &plugin->client, err);
 }
 
-static void heard(void *ctx, struct tt_str out)
+static void on_output(void *ctx, struct tt_str out)
 {
     struct tf_plugin *plugin = ctx;
     ptrdiff_t size = tt_str_find(out, '\n');
@@ -198,7 +198,7 @@ static void start(struct tf_plugin *plugin)
                                                .timeout_ms = UINT32_MAX, /* the host stops it */
                                                .memory_size_max = MEMORY_SIZE_MAX,
                                                .output_size_max = OUTPUT_SIZE_MAX,
-                                               .heard = heard,
+                                               .on_output = on_output,
                                                .done = process_ended,
                                                .ctx = plugin};
     tt_sm_move(&plugin->sm, STARTING);

@@ -6,40 +6,40 @@
 #include "reconciler/terraform/resource.h"
 
 /* Returns the stored item of an object, or NULL. */
-static const struct tt_item *find(const struct tt_forecast_subject *about,
+static const struct tt_item *find(const struct tt_preview_subject *subject,
                                   const struct tt_object_ref *ref)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     return tt_key_object(&key, ref, NULL) == TT_OK
-               ? tt_version_get(about->version, tt_buf_view(&key))
+               ? tt_version_get(subject->version, tt_buf_view(&key))
                : NULL;
 }
 
-static int read_provider(const struct tt_forecast_subject *about, struct tt_arena *arena,
-                         struct resource_plan *plan, struct tt_err *err)
+static int read_provider(const struct tt_preview_subject *subject, struct tt_arena *arena,
+                         struct resource_pass *res, struct tt_err *err)
 {
     yyjson_doc *doc = NULL;
     struct tt_str text;
-    plan->provider.ref = (struct tt_object_ref){.group = TT_STR("infra.tutti.dev"),
+    res->provider.ref = (struct tt_object_ref){.group = TT_STR("infra.tutti.dev"),
                                                 .resource = TT_STR("providers"),
-                                                .name = resource_provider_name(plan)};
-    const struct tt_item *item = find(about, &plan->provider.ref);
+                                                .name = resource_provider_name(res)};
+    const struct tt_item *item = find(subject, &res->provider.ref);
     if (item == NULL || !tt_item_json(NULL, item, arena, &text)) {
         return TT_OK;
     }
-    plan->provider.item = item;
+    res->provider.item = item;
     int r = tt_renames_read(arena, text, &doc, err);
-    plan->provider.root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    res->provider.root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     return r;
 }
 
 /* Reads the last run, which has the state. That state is encrypted for the run's row key. */
-static int read_run(const struct tt_forecast_subject *about, struct tt_effect_question *question,
+static int read_run(const struct tt_preview_subject *subject, struct tt_effect_preview_request *query,
                     struct tt_effect_row *run, struct tt_err *err)
 {
-    struct tt_str uid = tt_json_get_str(about->stored, "metadata.uid");
-    char *key = uid.len > 0 ? tt_arena_printf(question->arena, "t/" TT_EFFECT_TABLE "/%.*s." TF_RUN,
+    struct tt_str uid = tt_json_get_str(subject->stored, "metadata.uid");
+    char *key = uid.len > 0 ? tt_arena_printf(query->arena, "t/" TT_EFFECT_TABLE "/%.*s." TF_RUN,
                                               TT_STR_ARG(uid))
                             : NULL;
     if (uid.len == 0) {
@@ -48,28 +48,28 @@ static int read_run(const struct tt_forecast_subject *about, struct tt_effect_qu
     if (key == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the preview request exceeds the size limit");
     }
-    question->key = tt_str_c(key);
-    const struct tt_item *item = tt_version_get(about->version, question->key);
-    if (!tt_effect_read(question->arena, item, run)) {
+    query->key = tt_str_c(key);
+    const struct tt_item *item = tt_version_get(subject->version, query->key);
+    if (!tt_effect_read(query->arena, item, run)) {
         *run = (struct tt_effect_row){.state = TT_EFFECT_NONE};
     }
     return TT_OK;
 }
 
 /* Parses the planned object into a view, like a stored one. */
-static int read_wanted(const struct tt_forecast_subject *about, struct tt_arena *arena,
-                       struct resource_plan *plan, struct tt_err *err)
+static int read_desired(const struct tt_preview_subject *subject, struct tt_arena *arena,
+                       struct resource_pass *res, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
     tt_buf_init(&text, TT_JSON_SIZE_MAX);
-    tt_json_mut_write(&text, about->wanted);
-    plan->object.doc = tt_json_new(arena);
-    int r = tt_buf_ok(&text) && plan->object.doc != NULL
+    tt_json_mut_write(&text, subject->desired);
+    res->object.doc = tt_json_new(arena);
+    int r = tt_buf_ok(&text) && res->object.doc != NULL
                 ? tt_json_read(arena, tt_buf_view(&text), &doc, err)
                 : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
-    plan->view =
-        (struct tt_view){.root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL, .ref = *about->ref};
+    res->view =
+        (struct tt_view){.root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL, .ref = *subject->ref};
     return r;
 }
 
@@ -81,31 +81,31 @@ static struct tt_str type_of(const struct tt_kind *kind)
     return type != NULL ? tt_json_str_of(type->default_value) : TT_STR("");
 }
 
-int resource_foresee(struct tt_effector *self, const struct tt_forecast_subject *about,
-                     struct tt_effect_question *question, struct tt_err *err)
+int resource_preview(struct tt_effector *self, const struct tt_preview_subject *subject,
+                     struct tt_effect_preview_request *query, struct tt_err *err)
 {
-    struct resource_plan plan = {.pass = NULL};
-    struct tt_str type = type_of(about->kind);
+    struct resource_pass res = {.pass = NULL};
+    struct tt_str type = type_of(subject->kind);
     (void)self;
     if (type.len == 0 || tt_str_starts(type, TT_STR(TF_DATA_PREFIX))) {
         return TT_OK; /* a data source creates nothing */
     }
-    int r = read_wanted(about, question->arena, &plan, err);
-    r = r == TT_OK ? read_run(about, question, &plan.run, err) : r;
-    r = r == TT_OK ? read_provider(about, question->arena, &plan, err) : r;
-    struct tt_str state = resource_state(&plan.run);
-    bool is_others = state.len > 0 && !tt_str_eq(tt_json_get_str(plan.run.request, "by"),
-                                                 resource_provider_name(&plan));
-    if (r != TT_OK || plan.provider.root == NULL || !resource_is_allowed(&plan) || is_others) {
+    int r = read_desired(subject, query->arena, &res, err);
+    r = r == TT_OK ? read_run(subject, query, &res.run, err) : r;
+    r = r == TT_OK ? read_provider(subject, query->arena, &res, err) : r;
+    struct tt_str state = resource_state(&res.run);
+    bool has_other_provider = state.len > 0 && !tt_str_eq(tt_json_get_str(res.run.request, "by"),
+                                                 resource_provider_name(&res));
+    if (r != TT_OK || res.provider.root == NULL || !resource_is_allowed(&res) || has_other_provider) {
         return r; /* the object's status will report it */
     }
-    yyjson_mut_doc *doc = plan.object.doc;
-    yyjson_mut_val *wish = resource_wish(&plan, resource_provider(&plan));
-    bool may_replace = tt_str_eq_c(tt_view_str(&plan.view, "spec.replace"), "WhenNeeded");
-    bool ok = tt_json_set_str(doc, wish, "type", type) &&
-              tt_json_set_str(doc, wish, "do", TT_STR("foresee")) &&
-              (state.len == 0 || tt_json_set_str(doc, wish, "state", state)) &&
-              tt_json_set(doc, wish, "mayReplace", yyjson_mut_bool(doc, may_replace));
-    question->request = wish;
+    yyjson_mut_doc *doc = res.object.doc;
+    yyjson_mut_val *request = resource_request(&res, resource_provider(&res));
+    bool may_replace = tt_str_eq_c(tt_view_str(&res.view, "spec.replace"), "WhenNeeded");
+    bool ok = tt_json_set_str(doc, request, "type", type) &&
+              tt_json_set_str(doc, request, "do", TT_STR("foresee")) &&
+              (state.len == 0 || tt_json_set_str(doc, request, "state", state)) &&
+              tt_json_set(doc, request, "mayReplace", yyjson_mut_bool(doc, may_replace));
+    query->request = request;
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the preview request exceeds the size limit");
 }

@@ -14,37 +14,37 @@
 
 #define TF_RUN "run" /* the effect used for all operations */
 
-struct resource_plan {
+struct resource_pass {
     struct tt_pass *pass;     /* borrowed; NULL in a preview */
     struct tt_view view;
     struct tt_object object;  /* mutable copy; its document also holds requests */
     struct tt_view provider;  /* its Provider */
     struct tt_effect_row run; /* latest run */
-    yyjson_mut_val *wish;     /* the next request, without `do` */
-    struct tt_str state;      /* encrypted; empty if the resource does not exist */
-    struct tt_str lost;       /* the state before a refresh found nothing */
-    struct tt_str flaw;       /* error of a partial create; see taint_of */
-    struct resource_situation is;
+    yyjson_mut_val *request;     /* the next request, without `do` */
+    struct tt_str tf_state;      /* encrypted; empty if the resource does not exist */
+    struct tt_str lost_state;       /* the state before a refresh found nothing */
+    struct tt_str taint;       /* error of a partial create; see taint_of */
+    struct resource_state state;
     bool is_waiting;              /* waiting for a repair slot */
 };
 
 /* Reports whether the Provider allows the object's namespace. */
-bool resource_is_allowed(const struct resource_plan *plan);
+bool resource_is_allowed(const struct resource_pass *res);
 /* Returns the name of the Provider that handles the object. */
-struct tt_str resource_provider_name(const struct resource_plan *plan);
+struct tt_str resource_provider_name(const struct resource_pass *res);
 /* Returns the `provider` part of a request. Returns NULL also if there is no such Provider. */
-yyjson_mut_val *resource_provider(const struct resource_plan *plan);
+yyjson_mut_val *resource_provider(const struct resource_pass *res);
 /* Returns the import field ("spec.import" or "spec.importSecret"), or "" once the import is
  * done. */
-struct tt_str resource_import(const struct resource_plan *plan, const char *field);
-struct tt_str resource_import_secret(const struct resource_plan *plan);
+struct tt_str resource_import(const struct resource_pass *res, const char *field);
+struct tt_str resource_import_secret(const struct resource_pass *res);
 /* Returns the encrypted Terraform state, or "" if the resource does not exist. */
 struct tt_str resource_state(const struct tt_effect_row *run);
 /* Builds the request, without `do`. */
-yyjson_mut_val *resource_wish(const struct resource_plan *plan, yyjson_mut_val *provider);
+yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
 
 /* Implements the effector's preview callback (effector.h). */
-int resource_foresee(struct tt_effector *self, const struct tt_forecast_subject *about,
-                     struct tt_effect_question *question, struct tt_err *err);
+int resource_preview(struct tt_effector *self, const struct tt_preview_subject *subject,
+                     struct tt_effect_preview_request *query, struct tt_err *err);
 
 #endif

@@ -1,65 +1,65 @@
 /* An unknown outcome never causes a deletion or a second create; it waits for the user. */
 #include "reconciler/terraform/resource_decide.h"
 
-static enum resource_action end(const struct resource_situation *is)
+static enum resource_action decide_deletion(const struct resource_state *state)
 {
-    bool has_failed = !is->has_succeeded && is->is_recent;
-    if (is->is_kept) {
-        return RESOURCE_LET_GO;
+    bool has_failed = !state->has_succeeded && state->is_recent;
+    if (state->is_retained) {
+        return RESOURCE_RELEASE;
     }
-    if (is->is_there || is->was_there) {
-        return is->last == RUN_DELETE && has_failed ? RESOURCE_TELL : RESOURCE_DELETE;
+    if (state->exists || state->existed) {
+        return state->last == RUN_DELETE && has_failed ? RESOURCE_REPORT : RESOURCE_DELETE;
     }
-    if (!is->is_unsure || is->may_repeat) {
-        return RESOURCE_LET_GO;
+    if (!state->is_unconfirmed || state->may_repeat) {
+        return RESOURCE_RELEASE;
     }
-    return is->has_import && !(is->last == RUN_LOOK && is->is_recent && is->is_same_wish)
-               ? RESOURCE_LOOK
-               : RESOURCE_TELL;
+    return state->has_import && !(state->last == RUN_REFRESH && state->is_recent && state->is_same_request)
+               ? RESOURCE_REFRESH
+               : RESOURCE_REPORT;
 }
 
-enum tt_drift_action resource_judge(const struct resource_situation *is)
+enum tt_drift_action resource_drift_action(const struct resource_state *state)
 {
     return tt_drift_decide(
-        &(struct tt_drift_situation){.differs = is->has_succeeded && is->pending != PENDING_NOTHING,
-                                     .is_changed = !is->is_applied,
-                                     .policy = is->drift});
+        &(struct tt_drift_state){.differs = state->has_succeeded && state->pending != PENDING_NOTHING,
+                                     .is_changed = !state->is_applied,
+                                     .policy = state->drift});
 }
 
 /* Decides after a successful refresh or apply. */
-static enum resource_action go_on(const struct resource_situation *is)
+static enum resource_action decide_pending(const struct resource_state *state)
 {
-    enum tt_drift_action drift = resource_judge(is);
-    if (drift == TT_DRIFT_TELL || drift == TT_DRIFT_LEAVE) {
-        return RESOURCE_TELL;
+    enum tt_drift_action drift = resource_drift_action(state);
+    if (drift == TT_DRIFT_ACTION_REPORT || drift == TT_DRIFT_ACTION_IGNORE) {
+        return RESOURCE_REPORT;
     }
-    switch (is->pending) {
+    switch (state->pending) {
     case PENDING_CREATE: /* the import found nothing, but a copy may exist */
-        return is->is_unsure && !is->may_repeat ? RESOURCE_TELL : RESOURCE_APPLY;
+        return state->is_unconfirmed && !state->may_repeat ? RESOURCE_REPORT : RESOURCE_APPLY;
     case PENDING_UPDATE:
         return RESOURCE_APPLY;
     case PENDING_REPLACE:
-        return is->may_replace ? RESOURCE_DELETE : RESOURCE_TELL;
+        return state->may_replace ? RESOURCE_DELETE : RESOURCE_REPORT;
     case PENDING_NOTHING:
         break;
     }
-    return RESOURCE_TELL;
+    return RESOURCE_REPORT;
 }
 
-enum resource_action resource_decide(const struct resource_situation *is)
+enum resource_action resource_decide(const struct resource_state *state)
 {
-    if (is->is_going) {
-        return end(is);
+    if (state->is_deleting) {
+        return decide_deletion(state);
     }
-    if (is->is_unsure && !is->has_import && !is->may_repeat) {
-        return RESOURCE_TELL;
+    if (state->is_unconfirmed && !state->has_import && !state->may_repeat) {
+        return RESOURCE_REPORT;
     }
-    if (is->last == RUN_NONE || !is->is_same_wish || !is->is_recent) {
-        return RESOURCE_LOOK;
+    if (state->last == RUN_NONE || !state->is_same_request || !state->is_recent) {
+        return RESOURCE_REFRESH;
     }
-    if (!is->has_succeeded) {
-        return RESOURCE_TELL;
+    if (!state->has_succeeded) {
+        return RESOURCE_REPORT;
     }
     /* The deletion was the first half of a replacement. */
-    return is->last == RUN_DELETE ? RESOURCE_LOOK : go_on(is);
+    return state->last == RUN_DELETE ? RESOURCE_REFRESH : decide_pending(state);
 }

@@ -9,36 +9,36 @@
 
 #include "reconciler/engine/drift.h"
 
-enum resource_run { RUN_NONE, RUN_LOOK, RUN_APPLY, RUN_DELETE };
+enum resource_run { RUN_NONE, RUN_REFRESH, RUN_APPLY, RUN_DELETE };
 enum resource_pending { PENDING_NOTHING, PENDING_CREATE, PENDING_UPDATE, PENDING_REPLACE };
 
-struct resource_situation {
-    bool is_going;
-    bool is_kept;                  /* a data source, or deletionPolicy is Retain */
-    bool is_there;                 /* the provider has returned a state */
-    bool was_there;                /* it existed until a refresh, which may be wrong */
-    bool is_unsure;                /* the outcome of a create is unknown */
+struct resource_state {
+    bool is_deleting;
+    bool is_retained;                  /* a data source, or deletionPolicy is Retain */
+    bool exists;                 /* the provider has returned a state */
+    bool existed;                /* it existed until a refresh, which may be wrong */
+    bool is_unconfirmed;                /* the outcome of a create is unknown */
     bool has_import;               /* an import is pending */
     bool may_repeat;               /* an unconfirmed create may be repeated */
     bool may_replace;              /* it may be deleted and recreated */
     enum resource_run last;        /* the provider's last operation */
     bool has_succeeded;            /* the last run succeeded */
-    bool is_same_wish;             /* the last run was for the current desired state */
+    bool is_same_request;             /* the last run was for the current desired state */
     bool is_recent;                /* the last run is not stale yet */
     enum resource_pending pending; /* the action that a successful run reported */
     bool is_applied;               /* the current spec was fully applied before */
     enum tt_drift_policy drift;    /* policy for external changes since then */
 };
 /* Classifies the pending action as a spec change or as drift, and applies the drift policy. */
-enum tt_drift_action resource_judge(const struct resource_situation *is);
+enum tt_drift_action resource_drift_action(const struct resource_state *state);
 
 enum resource_action {
-    RESOURCE_LOOK,   /* read the resource and plan */
+    RESOURCE_REFRESH,   /* read the resource and plan */
     RESOURCE_APPLY,  /* create or update */
     RESOURCE_DELETE,
-    RESOURCE_TELL,   /* only report the state */
-    RESOURCE_LET_GO, /* remove the finalizer */
+    RESOURCE_REPORT,   /* only report the state */
+    RESOURCE_RELEASE, /* remove the finalizer */
 };
-enum resource_action resource_decide(const struct resource_situation *is);
+enum resource_action resource_decide(const struct resource_state *state);
 
 #endif

@@ -5,14 +5,14 @@
 #include "model/object/renames.h"
 #include "reconciler/terraform/definition.h"
 
-bool resource_is_allowed(const struct resource_plan *plan)
+bool resource_is_allowed(const struct resource_pass *res)
 {
     size_t i, count;
     yyjson_val *item;
-    yyjson_arr_foreach(tt_json_get(plan->provider.root, "spec.namespaces"), i, count, item)
+    yyjson_arr_foreach(tt_json_get(res->provider.root, "spec.namespaces"), i, count, item)
     {
         if (tt_str_eq_c(tt_json_str_of(item), "*") ||
-            tt_str_eq(tt_json_str_of(item), plan->view.ref.ns)) {
+            tt_str_eq(tt_json_str_of(item), res->view.ref.ns)) {
             return true;
         }
     }
@@ -21,38 +21,38 @@ bool resource_is_allowed(const struct resource_plan *plan)
 
 /* A deleted object uses the Provider of its last run. A newly named one may not allow this
  * namespace, or may have another resource with the same ID. */
-struct tt_str resource_provider_name(const struct resource_plan *plan)
+struct tt_str resource_provider_name(const struct resource_pass *res)
 {
-    struct tt_str last = tt_json_get_str(plan->run.request, "by");
-    return tt_view_is_deleting(&plan->view) && last.len > 0
+    struct tt_str last = tt_json_get_str(res->run.request, "by");
+    return tt_view_is_deleting(&res->view) && last.len > 0
                ? last
-               : tt_view_str(&plan->view, "spec.provider");
+               : tt_view_str(&res->view, "spec.provider");
 }
 
-yyjson_mut_val *resource_provider(const struct resource_plan *plan)
+yyjson_mut_val *resource_provider(const struct resource_pass *res)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    yyjson_val *spec = yyjson_obj_get(plan->provider.root, "spec");
+    yyjson_mut_doc *doc = res->object.doc;
+    yyjson_val *spec = yyjson_obj_get(res->provider.root, "spec");
     if (spec == NULL) {
-        yyjson_val *last = yyjson_obj_get(plan->run.request, "provider");
-        return plan->is.is_going && last != NULL ? yyjson_val_mut_copy(doc, last) : NULL;
+        yyjson_val *last = yyjson_obj_get(res->run.request, "provider");
+        return res->state.is_deleting && last != NULL ? yyjson_val_mut_copy(doc, last) : NULL;
     }
     return tf_provider_request(doc, spec);
 }
 
 /* An import happens once. A resource that is deleted later is recreated. */
-struct tt_str resource_import(const struct resource_plan *plan, const char *field)
+struct tt_str resource_import(const struct resource_pass *res, const char *field)
 {
-    struct tt_str named = tt_view_str(&plan->view, field);
-    return tt_str_eq(named, tt_view_str(&plan->view, "status.imported")) ? TT_STR("") : named;
+    struct tt_str named = tt_view_str(&res->view, field);
+    return tt_str_eq(named, tt_view_str(&res->view, "status.imported")) ? TT_STR("") : named;
 }
 
 /* spec.import takes precedence, because users add it when importSecret has failed. */
-struct tt_str resource_import_secret(const struct resource_plan *plan)
+struct tt_str resource_import_secret(const struct resource_pass *res)
 {
-    return tt_view_str(&plan->view, "spec.import").len > 0
+    return tt_view_str(&res->view, "spec.import").len > 0
                ? TT_STR("")
-               : resource_import(plan, "spec.importSecret");
+               : resource_import(res, "spec.importSecret");
 }
 
 /* A result without a state means that the resource does not exist. Without a result, the request's
@@ -62,16 +62,16 @@ struct tt_str resource_state(const struct tt_effect_row *run)
     return tt_json_get_str(yyjson_is_obj(run->result) ? run->result : run->request, "state");
 }
 
-yyjson_mut_val *resource_wish(const struct resource_plan *plan, yyjson_mut_val *provider)
+yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider)
 {
-    yyjson_val *spec = yyjson_obj_get(plan->view.root, "spec");
+    yyjson_val *spec = yyjson_obj_get(res->view.root, "spec");
     yyjson_mut_val *request = TT_JSON_BUILD(
-        plan->object.doc,
+        res->object.doc,
         "{provider: %, namespace: %, type: %?, arguments: %?, argumentSecrets: %?, import: %?,"
         " importSecret: %?}",
-        TT_IN(provider), TT_IN(plan->view.ref.ns), TT_IN(yyjson_obj_get(spec, "type")),
+        TT_IN(provider), TT_IN(res->view.ref.ns), TT_IN(yyjson_obj_get(spec, "type")),
         TT_IN(yyjson_obj_get(spec, "arguments")), TT_IN(yyjson_obj_get(spec, "argumentSecrets")),
-        TT_IN(resource_import(plan, "spec.import")), TT_IN(resource_import_secret(plan)));
+        TT_IN(resource_import(res, "spec.import")), TT_IN(resource_import_secret(res)));
     tt_renames_convert_spec(TF_GROUP "/v1", "", request, TT_SPELLING_STORED);
     return request;
 }

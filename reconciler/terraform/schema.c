@@ -53,23 +53,23 @@ int tf_diagnose(Tutti__Tfplugin__Diagnostic *const *diagnostics, size_t count, s
 {
     enum { SEVERITY_ERROR = 1 };
     for (size_t i = 0; i < count; i++) {
-        const Tutti__Tfplugin__Diagnostic *said = diagnostics[i];
-        if (said->severity == SEVERITY_ERROR) {
-            const char *where = said->attribute != NULL && said->attribute->n_steps > 0
-                                    ? said->attribute->steps[0]->attribute_name
+        const Tutti__Tfplugin__Diagnostic *diagnostic = diagnostics[i];
+        if (diagnostic->severity == SEVERITY_ERROR) {
+            const char *where = diagnostic->attribute != NULL && diagnostic->attribute->n_steps > 0
+                                    ? diagnostic->attribute->steps[0]->attribute_name
                                     : "";
             return TT_FAIL(err, TT_EINVALID, "%s%s%s%s%s", where, where[0] != '\0' ? ": " : "",
-                           said->summary, said->detail[0] != '\0' ? ": " : "", said->detail);
+                           diagnostic->summary, diagnostic->detail[0] != '\0' ? ": " : "", diagnostic->detail);
         }
     }
     return TT_OK;
 }
 
 /* Reads the response's diagnostics and capabilities. */
-static int look_through(struct tf_description *description, struct tt_arena *arena,
+static int read_metadata(struct tf_description *description, struct tt_arena *arena,
                         struct tt_err *err)
 {
-    struct tt_wire in = tt_wire_of(tt_bytes_view(description->answer));
+    struct tt_wire in = tt_wire_of(tt_bytes_view(description->response));
     struct tt_str bytes;
     uint64_t number;
     ProtobufCMessage *message = NULL;
@@ -77,13 +77,13 @@ static int look_through(struct tf_description *description, struct tt_arena *are
     while (r == TT_OK && next_field(&in, &number, &bytes)) {
         if (number == DIAGNOSTICS) {
             r = decode(&tutti__tfplugin__diagnostic__descriptor, bytes, arena, &message, err);
-            Tutti__Tfplugin__Diagnostic *said = (void *)message;
-            r = r == TT_OK ? tf_diagnose(&said, 1, err) : r;
+            Tutti__Tfplugin__Diagnostic *diagnostic = (void *)message;
+            r = r == TT_OK ? tf_diagnose(&diagnostic, 1, err) : r;
         } else if (number == CAPABILITIES) {
             r = decode(&tutti__tfplugin__server_capabilities__descriptor, bytes, arena, &message,
                        err);
-            const Tutti__Tfplugin__ServerCapabilities *can = (const void *)message;
-            description->plans_deletion = r == TT_OK && can->plan_destroy;
+            const Tutti__Tfplugin__ServerCapabilities *capabilities = (const void *)message;
+            description->plans_deletion = r == TT_OK && capabilities->plan_destroy;
         }
     }
     return r == TT_OK && !tt_wire_done(&in)
@@ -91,13 +91,13 @@ static int look_through(struct tf_description *description, struct tt_arena *are
                : r;
 }
 
-int tf_description_new(struct tt_str answer, struct tf_description **ret_description,
+int tf_description_new(struct tt_str response, struct tf_description **ret_description,
                        struct tt_err *err)
 {
     struct tf_description *description = TT_NEW(struct tf_description);
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 1 << 20);
-    description->answer = tt_bytes_new(answer.ptr, answer.len);
-    int r = look_through(description, arena, err);
+    description->response = tt_bytes_new(response.ptr, response.len);
+    int r = read_metadata(description, arena, err);
     if (r != TT_OK) {
         tf_description_free(description);
         return r;
@@ -110,7 +110,7 @@ struct tf_description *tf_description_copy(const struct tf_description *descript
 {
     struct tf_description *copy = TT_NEW(struct tf_description);
     *copy = *description;
-    copy->answer = tt_bytes_ref(description->answer);
+    copy->response = tt_bytes_ref(description->response);
     return copy;
 }
 
@@ -118,24 +118,24 @@ void tf_description_free(void *description)
 {
     struct tf_description *self = description;
     if (self != NULL) {
-        tt_bytes_unref(self->answer);
+        tt_bytes_unref(self->response);
         tt_free(self);
     }
 }
 
 static bool find(const struct tf_description *description, struct tt_str name, struct tt_str *ret)
 {
-    struct tt_wire in = tt_wire_of(tt_bytes_view(description->answer));
+    struct tt_wire in = tt_wire_of(tt_bytes_view(description->response));
     struct tt_str data = TT_STR(TF_DATA_PREFIX), bytes;
     bool is_data = tt_str_starts(name, data);
-    uint64_t wanted = name.len == 0 ? PROVIDER : is_data ? DATA_SOURCES : RESOURCES, number;
+    uint64_t field = name.len == 0 ? PROVIDER : is_data ? DATA_SOURCES : RESOURCES, number;
     name = tt_str_skip(name, is_data ? data.len : 0);
     while (next_field(&in, &number, &bytes)) {
-        if (number == wanted && name.len == 0) {
+        if (number == field && name.len == 0) {
             *ret = bytes;
             return true;
         }
-        if (number == wanted && is_entry(bytes, name, ret)) {
+        if (number == field && is_entry(bytes, name, ret)) {
             return true;
         }
     }
@@ -162,7 +162,7 @@ int tf_description_schema(const struct tf_description *description, struct tt_st
 
 size_t tf_description_count(const struct tf_description *description)
 {
-    struct tt_wire in = tt_wire_of(tt_bytes_view(description->answer));
+    struct tt_wire in = tt_wire_of(tt_bytes_view(description->response));
     struct tt_str bytes;
     uint64_t number;
     size_t count = 0;

@@ -13,11 +13,11 @@
 #define TF_DATA_PREFIX "data." /* prefix of data sources, as in Terraform addresses */
 
 struct tf_description {
-    struct tt_bytes *answer; /* owned */
+    struct tt_bytes *response; /* owned */
     bool plans_deletion;     /* the provider has the plan_destroy capability */
 };
 /* Creates a description from a copy of `response`. */
-int tf_description_new(struct tt_str answer, struct tf_description **ret_description,
+int tf_description_new(struct tt_str response, struct tf_description **ret_description,
                        struct tt_err *err) TT_MUST_USE;
 /* Returns a description that shares the same bytes. */
 struct tf_description *tf_description_copy(const struct tf_description *description);

@@ -8,28 +8,28 @@ enum { TEXT_SIZE_MAX = 64, NAME_SHOWN_MAX = 200 };
 
 /* ---- building the configuration ---- */
 
-struct setting {
+struct builder {
     yyjson_mut_doc *doc; /* owns the results */
     struct tt_str name;  /* the current field, for messages */
     struct tt_err *err;  /* borrowed */
 };
 
-static int set_value(struct setting *s, const struct tf_type *type, yyjson_mut_val *given,
+static int set_value(struct builder *s, const struct tf_type *type, yyjson_mut_val *given,
                      yyjson_mut_val **ret);
 
-static int misfit(struct setting *s, const char *wanted)
+static int type_error(struct builder *s, const char *expected)
 {
     return TT_FAIL(s->err, TT_EINVALID, "%.*s must be %s",
-                   TT_STR_ARG(tt_str_head(s->name, NAME_SHOWN_MAX)), wanted);
+                   TT_STR_ARG(tt_str_head(s->name, NAME_SHOWN_MAX)), expected);
 }
 
-static int checked(struct setting *s, yyjson_mut_val *value, yyjson_mut_val **ret)
+static int checked(struct builder *s, yyjson_mut_val *value, yyjson_mut_val **ret)
 {
     *ret = value;
     return value != NULL ? TT_OK : TT_FAIL(s->err, TT_ETOOLARGE, "the values are too large");
 }
 
-static int set_text(struct setting *s, yyjson_mut_val *given, yyjson_mut_val **ret)
+static int set_text(struct builder *s, yyjson_mut_val *given, yyjson_mut_val **ret)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TEXT_SIZE_MAX);
@@ -37,14 +37,14 @@ static int set_text(struct setting *s, yyjson_mut_val *given, yyjson_mut_val **r
         return checked(s, tt_json_copy(s->doc, given), ret);
     }
     if (!yyjson_mut_is_bool(given) && !tt_json_is_number(given)) {
-        return misfit(s, "a string");
+        return type_error(s, "a string");
     }
     tt_json_mut_write(&text, given);
     return tt_buf_ok(&text) ? checked(s, yyjson_mut_strncpy(s->doc, text.ptr, text.len), ret)
-                            : misfit(s, "a string");
+                            : type_error(s, "a string");
 }
 
-static int set_number(struct setting *s, yyjson_mut_val *given, yyjson_mut_val **ret)
+static int set_number(struct builder *s, yyjson_mut_val *given, yyjson_mut_val **ret)
 {
     struct tt_str text = tt_json_mut_str_of(given);
     yyjson_mut_doc *parsed = NULL;
@@ -53,19 +53,19 @@ static int set_number(struct setting *s, yyjson_mut_val *given, yyjson_mut_val *
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, 64 << 10);
     if (text.len == 0 || text.len > TEXT_SIZE_MAX ||
-        tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &parsed, NULL) != TT_OK ||
+        tt_json_parse(arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &parsed, NULL) != TT_OK ||
         !tt_json_is_number(yyjson_mut_doc_get_root(parsed))) {
-        return misfit(s, "a number");
+        return type_error(s, "a number");
     }
     return checked(s, yyjson_mut_rawncpy(s->doc, text.ptr, text.len), ret);
 }
 
-static int set_bool(struct setting *s, yyjson_mut_val *given, yyjson_mut_val **ret)
+static int set_bool(struct builder *s, yyjson_mut_val *given, yyjson_mut_val **ret)
 {
     struct tt_str text = tt_json_mut_str_of(given);
     bool is_yes = yyjson_mut_is_true(given) || tt_str_eq_c(text, "true");
     if (!is_yes && !yyjson_mut_is_false(given) && !tt_str_eq_c(text, "false")) {
-        return misfit(s, "true or false");
+        return type_error(s, "true or false");
     }
     return checked(s, yyjson_mut_bool(s->doc, is_yes), ret);
 }
@@ -97,7 +97,7 @@ static yyjson_mut_val *type_of(yyjson_mut_doc *doc, yyjson_mut_val *value)
     return ok ? both : NULL;
 }
 
-static int set_items(struct setting *s, const struct tf_type *type, yyjson_mut_val *given,
+static int set_items(struct builder *s, const struct tf_type *type, yyjson_mut_val *given,
                      yyjson_mut_val **ret)
 {
     size_t i, n;
@@ -105,7 +105,7 @@ static int set_items(struct setting *s, const struct tf_type *type, yyjson_mut_v
     yyjson_mut_val *list = yyjson_mut_arr(s->doc);
     if (!yyjson_mut_is_arr(given) ||
         (type->kind == TF_TUPLE && yyjson_mut_arr_size(given) != type->field_count)) {
-        return misfit(s, "a list of the expected length");
+        return type_error(s, "a list of the expected length");
     }
     yyjson_mut_arr_foreach(given, i, n, item)
     {
@@ -121,14 +121,14 @@ static int set_items(struct setting *s, const struct tf_type *type, yyjson_mut_v
     return checked(s, type->kind == TF_SET ? tf_set_sorted(s->doc, list) : list, ret);
 }
 
-static int set_map(struct setting *s, const struct tf_type *type, yyjson_mut_val *given,
+static int set_map(struct builder *s, const struct tf_type *type, yyjson_mut_val *given,
                    yyjson_mut_val **ret)
 {
     size_t i, n;
     yyjson_mut_val *key, *item, *value = NULL;
     yyjson_mut_val *map = yyjson_mut_obj(s->doc);
     if (!yyjson_mut_is_obj(given)) {
-        return misfit(s, "an object");
+        return type_error(s, "an object");
     }
     yyjson_mut_obj_foreach(given, i, n, key, item)
     {
@@ -145,7 +145,7 @@ static int set_map(struct setting *s, const struct tf_type *type, yyjson_mut_val
     return checked(s, map, ret);
 }
 
-static int set_field(struct setting *s, const struct tf_field *field, yyjson_mut_val *given,
+static int set_field(struct builder *s, const struct tf_field *field, yyjson_mut_val *given,
                      yyjson_mut_val **ret)
 {
     bool is_given = given != NULL && !yyjson_mut_is_null(given);
@@ -167,14 +167,14 @@ static int set_field(struct setting *s, const struct tf_field *field, yyjson_mut
                    ret);
 }
 
-static int set_object(struct setting *s, const struct tf_type *type, yyjson_mut_val *given,
+static int set_object(struct builder *s, const struct tf_type *type, yyjson_mut_val *given,
                       yyjson_mut_val **ret)
 {
     size_t i, n;
     yyjson_mut_val *key, *item, *value = NULL;
     yyjson_mut_val *object = yyjson_mut_obj(s->doc);
     if (!yyjson_mut_is_obj(given)) {
-        return misfit(s, "an object");
+        return type_error(s, "an object");
     }
     yyjson_mut_obj_foreach(given, i, n, key, item)
     {
@@ -195,7 +195,7 @@ static int set_object(struct setting *s, const struct tf_type *type, yyjson_mut_
     return checked(s, object, ret);
 }
 
-static int set_value(struct setting *s, const struct tf_type *type, yyjson_mut_val *given,
+static int set_value(struct builder *s, const struct tf_type *type, yyjson_mut_val *given,
                      yyjson_mut_val **ret)
 {
     if (yyjson_mut_is_null(given) || tf_is_unknown(given)) {
@@ -228,18 +228,18 @@ static int set_value(struct setting *s, const struct tf_type *type, yyjson_mut_v
 int tf_settings(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *given,
                 yyjson_mut_val **ret_value, struct tt_err *err)
 {
-    struct setting s = {.doc = doc, .name = TT_STR("the configuration"), .err = err};
+    struct builder s = {.doc = doc, .name = TT_STR("the configuration"), .err = err};
     return set_value(&s, type, given != NULL ? given : yyjson_mut_obj(doc), ret_value);
 }
 
 /* ---- deriving arguments from state ---- */
 
-static bool is_nothing(yyjson_mut_val *value)
+static bool is_null(yyjson_mut_val *value)
 {
     return value == NULL || yyjson_mut_is_null(value);
 }
 
-static int set_of_items(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
+static int derive_items(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
                         yyjson_mut_val **ret, struct tt_err *err)
 {
     size_t i, n;
@@ -251,22 +251,22 @@ static int set_of_items(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_
     {
         yyjson_mut_val *set = yyjson_mut_obj(doc);
         ok = ok && yyjson_mut_arr_append(all, set);
-        r = r == TT_OK && ok ? tf_settings_of(doc, type, item, set, err) : r;
+        r = r == TT_OK && ok ? tf_settings_derive(doc, type, item, set, err) : r;
     }
     yyjson_mut_obj_foreach(is_list ? NULL : state, i, n, key, item)
     {
         yyjson_mut_val *set = yyjson_mut_obj(doc);
         ok = ok && tt_json_put(doc, all, tt_json_mut_str_of(key), set);
-        r = r == TT_OK && ok ? tf_settings_of(doc, type, item, set, err) : r;
+        r = r == TT_OK && ok ? tf_settings_derive(doc, type, item, set, err) : r;
     }
     *ret = all;
     return r != TT_OK || ok ? r : TT_FAIL(err, TT_ETOOLARGE, "the values are too large");
 }
 
-static int set_of_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjson_mut_val *state,
+static int derive_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjson_mut_val *state,
                         yyjson_mut_val **ret, struct tt_err *err)
 {
-    const struct tf_type *ruled = tf_type_ruled(field->type);
+    const struct tf_type *ruled = tf_type_nested(field->type);
     if (field->is_sensitive) {
         return TT_FAIL(err, TT_EINVALID,
                        "%.*s is sensitive and cannot be stored in the spec: provide it with spec.argumentSecrets",
@@ -274,25 +274,25 @@ static int set_of_field(yyjson_mut_doc *doc, const struct tf_field *field, yyjso
     }
     if (ruled == field->type) {
         *ret = yyjson_mut_obj(doc);
-        return tf_settings_of(doc, ruled, state, *ret, err);
+        return tf_settings_derive(doc, ruled, state, *ret, err);
     }
     if (ruled != NULL) {
-        return set_of_items(doc, ruled, state, ret, err);
+        return derive_items(doc, ruled, state, ret, err);
     }
-    *ret = tf_show(doc, field->type, state);
+    *ret = tf_redact(doc, field->type, state);
     return *ret != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the values are too large");
 }
 
-int tf_settings_of(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
+int tf_settings_derive(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *state,
                    yyjson_mut_val *given, struct tt_err *err)
 {
     for (size_t i = 0; i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
         yyjson_mut_val *part = tt_json_member(state, field->name), *set = NULL;
-        if (field->is_computed || is_nothing(part) || tt_json_member(given, field->name) != NULL) {
+        if (field->is_computed || is_null(part) || tt_json_member(given, field->name) != NULL) {
             continue;
         }
-        int r = set_of_field(doc, field, part, &set, err);
+        int r = derive_field(doc, field, part, &set, err);
         if (r != TT_OK) {
             return r;
         }
@@ -305,9 +305,9 @@ int tf_settings_of(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_v
 
 /* ---- the proposed new state ---- */
 
-static bool may_be(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set);
+static bool could_match(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set);
 
-static bool may_be_items(const struct tf_type *item_type, yyjson_mut_val *prior,
+static bool items_could_match(const struct tf_type *item_type, yyjson_mut_val *prior,
                          yyjson_mut_val *set)
 {
     size_t i, n;
@@ -317,34 +317,34 @@ static bool may_be_items(const struct tf_type *item_type, yyjson_mut_val *prior,
               yyjson_mut_get_len(prior) == yyjson_mut_get_len(set);
     yyjson_mut_arr_foreach(set, i, n, item)
     {
-        ok = ok && may_be(item_type, yyjson_mut_arr_iter_next(&was), item);
+        ok = ok && could_match(item_type, yyjson_mut_arr_iter_next(&was), item);
     }
     yyjson_mut_obj_foreach(set, i, n, key, item)
     {
-        ok = ok && may_be(item_type, tt_json_member(prior, tt_json_mut_str_of(key)), item);
+        ok = ok && could_match(item_type, tt_json_member(prior, tt_json_mut_str_of(key)), item);
     }
     return ok;
 }
 
 /* Reports whether `prior` could have resulted from the configuration `set`. Unset computed
  * attributes match anything. Nested sets must be equal, because their items have no positions. */
-static bool may_be(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set)
+static bool could_match(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut_val *set)
 {
-    const struct tf_type *ruled = tf_type_ruled(type);
-    if (is_nothing(prior) || is_nothing(set) || tf_is_unknown(set)) {
-        return is_nothing(prior) && is_nothing(set);
+    const struct tf_type *ruled = tf_type_nested(type);
+    if (is_null(prior) || is_null(set) || tf_is_unknown(set)) {
+        return is_null(prior) && is_null(set);
     }
     if (ruled == NULL || type->kind == TF_SET) {
         return tt_json_equal(prior, set);
     }
     if (ruled != type) {
-        return may_be_items(ruled, prior, set);
+        return items_could_match(ruled, prior, set);
     }
     for (size_t i = 0; i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
         yyjson_mut_val *now = tt_json_member(set, field->name);
-        if (!(field->is_computed && is_nothing(now)) &&
-            !may_be(field->type, tt_json_member(prior, field->name), now)) {
+        if (!(field->is_computed && is_null(now)) &&
+            !could_match(field->type, tt_json_member(prior, field->name), now)) {
             return false;
         }
     }
@@ -352,28 +352,28 @@ static bool may_be(const struct tf_type *type, yyjson_mut_val *prior, yyjson_mut
 }
 
 /* Reports whether the value has a non-computed attribute, which only a user can have set. */
-static bool has_own(const struct tf_type *type, yyjson_mut_val *value)
+static bool has_configured(const struct tf_type *type, yyjson_mut_val *value)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
-    const struct tf_type *ruled = tf_type_ruled(type);
+    const struct tf_type *ruled = tf_type_nested(type);
     bool found = false;
     if (ruled != type) {
         yyjson_mut_arr_foreach(value, i, n, item)
         {
-            found = found || has_own(ruled, item);
+            found = found || has_configured(ruled, item);
         }
         yyjson_mut_obj_foreach(value, i, n, key, item)
         {
-            found = found || has_own(ruled, item);
+            found = found || has_configured(ruled, item);
         }
         return found;
     }
     for (size_t k = 0; !found && k < type->field_count; k++) {
         const struct tf_field *field = &type->fields[k];
         yyjson_mut_val *part = tt_json_member(value, field->name);
-        found = !is_nothing(part) && (!field->is_computed || (tf_type_ruled(field->type) != NULL &&
-                                                              has_own(field->type, part)));
+        found = !is_null(part) && (!field->is_computed || (tf_type_nested(field->type) != NULL &&
+                                                              has_configured(field->type, part)));
     }
     return found;
 }
@@ -386,7 +386,7 @@ static yyjson_mut_val *take_counterpart(const struct tf_type *type, yyjson_mut_v
     yyjson_mut_val *was;
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(left);
     while ((was = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (may_be(type, was, item)) {
+        if (could_match(type, was, item)) {
             tt_json_remove_item(&iter);
             return was;
         }
@@ -422,10 +422,10 @@ static yyjson_mut_val *propose_items(yyjson_mut_doc *doc, const struct tf_type *
 static yyjson_mut_val *propose_field(yyjson_mut_doc *doc, const struct tf_field *field,
                                      yyjson_mut_val *prior, yyjson_mut_val *settings)
 {
-    const struct tf_type *ruled = tf_type_ruled(field->type);
-    if (is_nothing(settings)) {
-        bool was_set = ruled != NULL && field->is_optional && !is_nothing(prior) &&
-                       has_own(field->type, prior);
+    const struct tf_type *ruled = tf_type_nested(field->type);
+    if (is_null(settings)) {
+        bool was_set = ruled != NULL && field->is_optional && !is_null(prior) &&
+                       has_configured(field->type, prior);
         return field->is_computed && !was_set && prior != NULL ? tt_json_copy(doc, prior)
                                                                : yyjson_mut_null(doc);
     }
@@ -440,12 +440,12 @@ yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjs
                            yyjson_mut_val *settings)
 {
     yyjson_mut_val *object = yyjson_mut_obj(doc);
-    if (is_nothing(settings) || tf_is_unknown(settings)) {
+    if (is_null(settings) || tf_is_unknown(settings)) {
         return settings != NULL ? tt_json_copy(doc, settings) : yyjson_mut_null(doc);
     }
     for (size_t i = 0; i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
-        yyjson_mut_val *was = is_nothing(prior) ? NULL : tt_json_member(prior, field->name);
+        yyjson_mut_val *was = is_null(prior) ? NULL : tt_json_member(prior, field->name);
         yyjson_mut_val *value =
             propose_field(doc, field, was, tt_json_member(settings, field->name));
         if (value == NULL || !tt_json_put(doc, object, field->name, value)) {
@@ -457,7 +457,7 @@ yyjson_mut_val *tf_propose(yyjson_mut_doc *doc, const struct tf_type *type, yyjs
 
 /* ---- redacting ---- */
 
-static yyjson_mut_val *show_items(yyjson_mut_doc *doc, const struct tf_type *item_type,
+static yyjson_mut_val *redact_items(yyjson_mut_doc *doc, const struct tf_type *item_type,
                                   yyjson_mut_val *value)
 {
     size_t i, n;
@@ -466,19 +466,19 @@ static yyjson_mut_val *show_items(yyjson_mut_doc *doc, const struct tf_type *ite
     bool ok = all != NULL;
     yyjson_mut_arr_foreach(value, i, n, item)
     {
-        ok = ok && yyjson_mut_arr_append(all, tf_show(doc, item_type, item));
+        ok = ok && yyjson_mut_arr_append(all, tf_redact(doc, item_type, item));
     }
     yyjson_mut_obj_foreach(value, i, n, key, item)
     {
-        ok = ok && tt_json_put(doc, all, tt_json_mut_str_of(key), tf_show(doc, item_type, item));
+        ok = ok && tt_json_put(doc, all, tt_json_mut_str_of(key), tf_redact(doc, item_type, item));
     }
     return ok ? all : NULL;
 }
 
-yyjson_mut_val *tf_show(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value)
+yyjson_mut_val *tf_redact(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_mut_val *value)
 {
-    const struct tf_type *ruled = tf_type_ruled(type);
-    if (is_nothing(value)) {
+    const struct tf_type *ruled = tf_type_nested(type);
+    if (is_null(value)) {
         return yyjson_mut_null(doc);
     }
     if (type->kind == TF_ANY) {
@@ -488,14 +488,14 @@ yyjson_mut_val *tf_show(yyjson_mut_doc *doc, const struct tf_type *type, yyjson_
         return tt_json_copy(doc, value);
     }
     if (ruled != type) {
-        return show_items(doc, ruled, value);
+        return redact_items(doc, ruled, value);
     }
     yyjson_mut_val *object = yyjson_mut_obj(doc);
     for (size_t i = 0; i < type->field_count; i++) {
         const struct tf_field *field = &type->fields[i];
         yyjson_mut_val *part = tt_json_member(value, field->name);
-        if (!field->is_sensitive && !is_nothing(part) &&
-            !tt_json_put(doc, object, field->name, tf_show(doc, field->type, part))) {
+        if (!field->is_sensitive && !is_null(part) &&
+            !tt_json_put(doc, object, field->name, tf_redact(doc, field->type, part))) {
             return NULL;
         }
     }

@@ -17,12 +17,12 @@ static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type
 static int build_block(struct builder *b, const Tutti__Tfplugin__Block *block,
                        struct tf_type *type);
 
-static int full(struct builder *b)
+static int fail_too_large(struct builder *b)
 {
     return TT_FAIL(b->err, TT_ETOOLARGE, "the provider's schema is too large");
 }
 
-static int nonsense(struct builder *b)
+static int fail_invalid(struct builder *b)
 {
     return TT_FAIL(b->err, TT_EPROTO, "the provider's schema contains an invalid type");
 }
@@ -41,7 +41,7 @@ static int new_fields(struct builder *b, size_t count, struct tf_field **ret)
     struct tf_field *fields =
         count <= FIELDS_MAX ? tt_arena_alloc(b->arena, (count + 1) * sizeof *fields) : NULL;
     if (fields == NULL) {
-        return full(b);
+        return fail_too_large(b);
     }
     memset(fields, 0, (count + 1) * sizeof *fields);
     *ret = fields;
@@ -52,7 +52,7 @@ static int copy_text(struct builder *b, struct tt_str text, struct tt_str *ret)
 {
     char *copy = tt_arena_strndup(b->arena, text.len > 0 ? text.ptr : "", text.len);
     *ret = tt_str(copy, text.len);
-    return copy != NULL ? TT_OK : full(b);
+    return copy != NULL ? TT_OK : fail_too_large(b);
 }
 
 /* ---- plain types ---- */
@@ -95,17 +95,17 @@ static int build_compound(struct builder *b, yyjson_val *json, const struct tf_t
         }
         if ((names[i].kind == TF_OBJECT && !yyjson_is_obj(of)) ||
             (names[i].kind == TF_TUPLE && !yyjson_is_arr(of))) {
-            return nonsense(b); /* yyjson_get_len would also accept a string */
+            return fail_invalid(b); /* yyjson_get_len would also accept a string */
         }
         struct tf_type *type = new_type(b, names[i].kind);
         *ret = type;
         if (type == NULL) {
-            return full(b);
+            return fail_too_large(b);
         }
         return type->kind == TF_OBJECT || type->kind == TF_TUPLE ? build_members(b, of, type)
                                                                  : build_plain(b, of, &type->item);
     }
-    return nonsense(b);
+    return fail_invalid(b);
 }
 
 static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type **ret)
@@ -124,7 +124,7 @@ static int build_plain(struct builder *b, yyjson_val *json, const struct tf_type
         }
     }
     if (!yyjson_is_arr(json) || b->depth == DEPTH_MAX) {
-        return nonsense(b);
+        return fail_invalid(b);
     }
     b->depth++;
     int r = build_compound(b, json, ret);
@@ -143,13 +143,13 @@ static int wrap(struct builder *b, int32_t nesting, const struct tf_type *object
         return TT_OK;
     }
     if (nesting < NESTING_SINGLE || nesting > NESTING_GROUP) {
-        return nonsense(b);
+        return fail_invalid(b);
     }
     struct tf_type *type = new_type(b, nesting == NESTING_LIST  ? TF_LIST
                                        : nesting == NESTING_SET ? TF_SET
                                                                 : TF_MAP);
     if (type == NULL) {
-        return full(b);
+        return fail_too_large(b);
     }
     type->item = object;
     *ret = type;
@@ -165,10 +165,10 @@ static int build_nested(struct builder *b, const Tutti__Tfplugin__NestedObject *
     struct tf_field *fields = NULL;
     struct tf_type *object = new_type(b, TF_OBJECT);
     if (object == NULL || b->depth == DEPTH_MAX) {
-        return full(b);
+        return fail_too_large(b);
     }
     int r = new_fields(b, nested->n_attributes, &fields);
-    object->has_rules = true;
+    object->has_schema = true;
     object->fields = fields;
     object->field_count = nested->n_attributes;
     b->depth++;
@@ -194,7 +194,7 @@ static int build_attribute(struct builder *b, const Tutti__Tfplugin__Attribute *
     }
     return tt_json_read(b->arena, type, &doc, NULL) == TT_OK
                ? build_plain(b, yyjson_doc_get_root(doc), &field->type)
-               : nonsense(b);
+               : fail_invalid(b);
 }
 
 static int build_attributes(struct builder *b, Tutti__Tfplugin__Attribute *const *attributes,
@@ -212,7 +212,7 @@ static int build_inner(struct builder *b, const Tutti__Tfplugin__NestedBlock *in
 {
     struct tf_type *object = new_type(b, TF_OBJECT);
     if (object == NULL || b->depth == DEPTH_MAX) {
-        return full(b);
+        return fail_too_large(b);
     }
     *field = (struct tf_field){.is_block = true,
                                .is_group = inner->nesting == NESTING_GROUP,
@@ -231,7 +231,7 @@ static int build_inner(struct builder *b, const Tutti__Tfplugin__NestedBlock *in
 static int build_block(struct builder *b, const Tutti__Tfplugin__Block *block, struct tf_type *type)
 {
     struct tf_field *fields = NULL;
-    type->has_rules = true;
+    type->has_schema = true;
     if (block == NULL) {
         return TT_OK; /* an empty block */
     }
@@ -250,7 +250,7 @@ int tf_type_new(struct tt_arena *arena, const Tutti__Tfplugin__Block *block,
 {
     struct builder b = {.arena = arena, .err = err};
     struct tf_type *type = new_type(&b, TF_OBJECT);
-    int r = type != NULL ? build_block(&b, block, type) : full(&b);
+    int r = type != NULL ? build_block(&b, block, type) : fail_too_large(&b);
     *ret_type = r == TT_OK ? type : NULL;
     return r;
 }
@@ -262,10 +262,10 @@ int tf_type_parse(struct tt_arena *arena, yyjson_val *json, const struct tf_type
     return build_plain(&b, json, ret_type);
 }
 
-const struct tf_type *tf_type_ruled(const struct tf_type *type)
+const struct tf_type *tf_type_nested(const struct tf_type *type)
 {
     const struct tf_type *object = type->item != NULL ? type->item : type;
-    return object->has_rules ? object : NULL;
+    return object->has_schema ? object : NULL;
 }
 
 const struct tf_field *tf_type_field(const struct tf_type *type, struct tt_str name)

@@ -29,7 +29,7 @@ struct tf_type {
     const struct tf_type *item;    /* element type of a list, set or map */
     const struct tf_field *fields; /* of an object or, unnamed, of a tuple */
     size_t field_count;
-    bool has_rules;                /* a block or nested attribute */
+    bool has_schema;                /* a block or nested attribute */
 };
 struct tf_field {
     struct tt_str name;         /* Terraform's spelling, such as "instance_type" */
@@ -52,7 +52,7 @@ int tf_type_parse(struct tt_arena *arena, yyjson_val *json, const struct tf_type
                   struct tt_err *err) TT_MUST_USE;
 /* Returns the block or nested attribute object that `type` is or contains as its element. Returns
  * NULL for a plain type. */
-const struct tf_type *tf_type_ruled(const struct tf_type *type);
+const struct tf_type *tf_type_nested(const struct tf_type *type);
 const struct tf_field *tf_type_field(const struct tf_type *type, struct tt_str name); /* or NULL */
 
 #endif

@@ -217,7 +217,7 @@ static bool is_number(struct tt_str text)
 }
 
 /* Formats a float as the shortest text that round-trips. Returns NULL if it is not finite. */
-static yyjson_mut_val *show_double(struct reader *in, const struct head *head)
+static yyjson_mut_val *decode_float(struct reader *in, const struct head *head)
 {
     char text[NUMBER_SIZE];
     double value;
@@ -239,7 +239,7 @@ static yyjson_mut_val *show_double(struct reader *in, const struct head *head)
 }
 
 /* Converts an integer. One that exceeds int64 becomes a raw decimal value. */
-static yyjson_mut_val *show_whole(struct reader *in, const struct head *head)
+static yyjson_mut_val *decode_integer(struct reader *in, const struct head *head)
 {
     char text[NUMBER_SIZE];
     if (!head->is_negative && head->number > INT64_MAX) {
@@ -274,9 +274,9 @@ static yyjson_mut_val *read_scalar(struct reader *in, const struct tf_type *type
         return NULL;
     }
     if (head->shape == SHAPE_FLOAT) {
-        return show_double(in, head);
+        return decode_float(in, head);
     }
-    return show_whole(in, head);
+    return decode_integer(in, head);
 }
 
 /* ---- canonical set order ---- */
@@ -501,7 +501,7 @@ static void put_object(struct tt_buf *buf, const struct tf_type *type, yyjson_mu
 }
 
 /* Reports whether the value has the JSON shape that its type requires. */
-static bool fits(const struct tf_type *type, yyjson_mut_val *value)
+static bool matches_type(const struct tf_type *type, yyjson_mut_val *value)
 {
     switch (type->kind) {
     case TF_STRING:
@@ -522,7 +522,7 @@ static bool fits(const struct tf_type *type, yyjson_mut_val *value)
     return yyjson_mut_is_obj(value);
 }
 
-static void put_fitting(struct tt_buf *buf, const struct tf_type *type, yyjson_mut_val *value)
+static void put_typed(struct tt_buf *buf, const struct tf_type *type, yyjson_mut_val *value)
 {
     switch (type->kind) {
     case TF_STRING:
@@ -557,8 +557,8 @@ void tf_value_write(struct tt_buf *buf, const struct tf_type *type, yyjson_mut_v
         put(buf, NIL, 0, 0);
     } else if (tf_is_unknown(value)) {
         put(buf, FIX_EXT_1, 0, 2);
-    } else if (fits(type, value)) {
-        put_fitting(buf, type, value);
+    } else if (matches_type(type, value)) {
+        put_typed(buf, type, value);
     } else {
         buf->failed = true;
     }

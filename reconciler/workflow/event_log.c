@@ -32,10 +32,10 @@ struct event_log {
     uint64_t newest;           /* newest observed revision */
     uint64_t before;           /* `newest` at the last reset */
     uint64_t lost;             /* total changes dropped or possibly missed */
-    uint64_t told;             /* losses reported so far, including write failures */
+    uint64_t reported;             /* losses reported so far, including write failures */
 };
 /* The output for one change. */
-struct telling {
+struct batch {
     struct event_log *log;        /* borrowed */
     struct tt_observer *observer; /* borrowed */
     const struct tt_view *view;   /* the Execution */
@@ -51,15 +51,15 @@ static struct event_log *log_of(struct tt_controller *base)
 
 /* ---- log levels ---- */
 
-static bool is_wanted(struct tt_str level, struct tt_str type)
+static bool matches_level(struct tt_str level, struct tt_str type)
 {
     static const char *const ends[] = {"Failed", "TimedOut", "Aborted"};
-    bool is_bad = tt_str_eq_c(type, "FailStateEntered");
+    bool is_error = tt_str_eq_c(type, "FailStateEntered");
     for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
-        is_bad = is_bad || tt_str_ends(type, tt_str_c(ends[i]));
+        is_error = is_error || tt_str_ends(type, tt_str_c(ends[i]));
     }
     return tt_str_eq_c(level, "All") ||
-           (is_bad && (tt_str_eq_c(level, "Error") ||
+           (is_error && (tt_str_eq_c(level, "Error") ||
                        (tt_str_eq_c(level, "Fatal") && tt_str_starts(type, TT_STR("Execution")))));
 }
 
@@ -71,16 +71,16 @@ static yyjson_mut_val *number_text(yyjson_mut_doc *doc, int64_t number)
     return yyjson_mut_strncpy(doc, digits, tt_u64_digits((uint64_t)number, digits));
 }
 
-static bool write_line(struct telling *telling, yyjson_val *event)
+static bool write_line(struct batch *batch, yyjson_val *event)
 {
-    const struct tt_view *view = telling->view;
-    yyjson_mut_doc *doc = tt_json_new(telling->log->scratch);
+    const struct tt_view *view = batch->view;
+    yyjson_mut_doc *doc = tt_json_new(batch->log->scratch);
     yyjson_val *groups = tt_json_get(view->root, "spec.logging.destinations");
     bool has_data = yyjson_is_true(tt_json_get(view->root, "spec.logging.includeExecutionData"));
     if (doc == NULL) {
         return false;
     }
-    yyjson_mut_val *details = tt_journal_words(doc, event, has_data);
+    yyjson_mut_val *details = tt_journal_event_details(doc, event, has_data);
     if (!has_data) { /* a cause may contain response data */
         (void)tt_json_remove(details, TT_STR("cause"));
     }
@@ -91,66 +91,66 @@ static bool write_line(struct telling *telling, yyjson_val *event)
         TT_IN(number_text(doc, tt_json_get_i64(event, "id", 0))),
         TT_IN(tt_json_get_str(event, "type")), TT_IN(details),
         TT_IN(number_text(doc, tt_json_get_i64(event, "previous", 0))),
-        TT_IN(number_text(doc, tt_json_get_i64(event, "timeMs", 0))), TT_IN(telling->arn),
+        TT_IN(number_text(doc, tt_json_get_i64(event, "timeMs", 0))), TT_IN(batch->arn),
         TT_IN(number_text(doc, tt_view_i64(view, "status.redriveCount", 0))),
         TT_IN(tt_json_str_of(yyjson_arr_get_first(groups))), TT_IN(view->ref.ns));
     if (line != NULL) {
-        tt_json_mut_write(&telling->lines, line);
-        tt_buf_char(&telling->lines, '\n');
+        tt_json_mut_write(&batch->lines, line);
+        tt_buf_char(&batch->lines, '\n');
     }
-    return line != NULL && tt_buf_ok(&telling->lines);
+    return line != NULL && tt_buf_ok(&batch->lines);
 }
 
 /* Logs the events of one history row that belong to this change. The version may already contain
  * later events, which their own changes log. */
-static bool write_row(struct telling *telling, const struct tt_item *row)
+static bool write_row(struct batch *batch, const struct tt_item *row)
 {
-    struct tt_arena *scratch = telling->log->scratch;
-    struct tt_str level = tt_view_str(telling->view, "spec.logging.level");
+    struct tt_arena *scratch = batch->log->scratch;
+    struct tt_str level = tt_view_str(batch->view, "spec.logging.level");
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
     size_t i, count;
     yyjson_val *event;
     tt_buf_init(&text, LINES_SIZE_MAX);
     tt_buf_char(&text, '[');
-    bool is_good =
-        tt_journal_tell(&text, row->value.bytes, telling->view->root, NULL, scratch, NULL) == TT_OK;
+    bool ok =
+        tt_journal_expand(&text, row->value.bytes, batch->view->root, NULL, scratch, NULL) == TT_OK;
     tt_buf_char(&text, ']');
-    is_good = is_good && tt_buf_ok(&text) &&
+    ok = ok && tt_buf_ok(&text) &&
               tt_json_read(scratch, tt_buf_view(&text), &doc, NULL) == TT_OK;
     yyjson_arr_foreach(yyjson_doc_get_root(doc), i, count, event)
     {
         int64_t id = tt_json_get_i64(event, "id", 0);
-        if (id > telling->after && id <= telling->last &&
-            is_wanted(level, tt_json_get_str(event, "type"))) {
-            is_good = is_good && write_line(telling, event);
+        if (id > batch->after && id <= batch->last &&
+            matches_level(level, tt_json_get_str(event, "type"))) {
+            ok = ok && write_line(batch, event);
         }
     }
-    return is_good;
+    return ok;
 }
 
 /* Logs the history rows of this change. A row's key holds its first event id, and no step spans two
  * rows. */
-static bool write_rows(struct telling *telling)
+static bool write_rows(struct batch *batch)
 {
     TT_AUTO(tt_scan) scan = NULL;
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
-    struct tt_str uid = tt_view_uid(telling->view);
-    bool is_good = true;
+    struct tt_str uid = tt_view_uid(batch->view);
+    bool ok = true;
     tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_printf(&from, "t/" TT_HISTORY_TABLE "/%.*s.", TT_STR_ARG(uid));
     tt_key_prefix_end(tt_buf_view(&from), &to);
-    tt_buf_printf(&from, "%012lld", (long long)telling->after + 1);
-    if (tt_scan_new(telling->observer->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan,
+    tt_buf_printf(&from, "%012lld", (long long)batch->after + 1);
+    if (tt_scan_new(batch->observer->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan,
                     NULL) != TT_OK) {
         return false;
     }
-    for (const struct tt_item *row; is_good && (row = tt_scan_next(scan)) != NULL;) {
-        is_good = write_row(telling, row);
+    for (const struct tt_item *row; ok && (row = tt_scan_next(scan)) != NULL;) {
+        ok = write_row(batch, row);
     }
-    return is_good;
+    return ok;
 }
 
 /* ---- changes ---- */
@@ -174,10 +174,10 @@ static struct tt_str arn_of(const struct event_log *log, const struct tt_observe
                             tt_workflow_title(view->root));
 }
 
-static void tell(struct event_log *log, struct tt_observer *observer, const struct tt_view *view,
+static void log_change(struct event_log *log, struct tt_observer *observer, const struct tt_view *view,
                  int64_t after)
 {
-    struct telling telling = {
+    struct batch batch = {
         .log = log,
         .observer = observer,
         .view = view,
@@ -189,29 +189,29 @@ static void tell(struct event_log *log, struct tt_observer *observer, const stru
         log->file = tt_line_file_new(log->path, FILE_SIZE_MAX);
     }
     uint64_t lost = log->lost + tt_line_file_failed(log->file);
-    tt_buf_init(&telling.lines, LINES_SIZE_MAX);
-    if (lost > log->told) {
-        tt_buf_printf(&telling.lines, "{\"type\":\"LinesLost\",\"changes\":%llu}\n",
+    tt_buf_init(&batch.lines, LINES_SIZE_MAX);
+    if (lost > log->reported) {
+        tt_buf_printf(&batch.lines, "{\"type\":\"LinesLost\",\"changes\":%llu}\n",
                       (unsigned long long)lost);
     }
-    bool is_good = write_rows(&telling);
-    if (is_good && telling.lines.len > 0) {
-        is_good = tt_line_file_add(log->file, tt_buf_view(&telling.lines));
-        log->told = is_good ? lost : log->told;
+    bool ok = write_rows(&batch);
+    if (ok && batch.lines.len > 0) {
+        ok = tt_line_file_add(log->file, tt_buf_view(&batch.lines));
+        log->reported = ok ? lost : log->reported;
     }
-    log->lost += !is_good;
-    tt_buf_fini(&telling.lines);
+    log->lost += !ok;
+    tt_buf_fini(&batch.lines);
     tt_arena_reset(log->scratch);
 }
 
 /* Reports whether a listed Execution was already logged, by an earlier leader or by this server
  * before a relist. */
-static bool was_there(const struct event_log *log, const struct tt_view *view)
+static bool was_logged(const struct event_log *log, const struct tt_view *view)
 {
-    uint64_t made_ms = 0;
+    uint64_t created_ms = 0;
     return view->item->mod_revision <= log->before ||
-           (tt_time_parse(tt_view_str(view, "metadata.creationTimestamp"), &made_ms) &&
-            made_ms + LATE_MS < log->since_ms);
+           (tt_time_parse(tt_view_str(view, "metadata.creationTimestamp"), &created_ms) &&
+            created_ms + LATE_MS < log->since_ms);
 }
 
 static void log_observe(struct tt_controller *base, const struct tt_change *change,
@@ -230,8 +230,8 @@ static void log_observe(struct tt_controller *base, const struct tt_change *chan
     bool has_before = change->prev != NULL && tt_observe_view(observer, change->prev, &before);
     int64_t after = has_before ? tt_view_i64(&before, "status.eventCount", 0) : 0;
     if (tt_view_i64(&view, "status.eventCount", 0) > after &&
-        (has_before || !was_there(log, &view))) {
-        tell(log, observer, &view, after);
+        (has_before || !was_logged(log, &view))) {
+        log_change(log, observer, &view, after);
     }
 }
 

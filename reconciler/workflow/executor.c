@@ -20,11 +20,11 @@ enum {
 
 static const struct {
     const char *kind, *plural; /* of the backing object */
-} doers[] = {
+} executors[] = {
     {"Task", "tasks"}, {"Approval", "approvals"}, {"Execution", "executions"}, {"Object", NULL}};
-enum { WORKER, PERSON, MACHINE, OURSELVES };
+enum { WORKER, APPROVER, MACHINE, BUILTIN };
 
-static size_t doer_of(struct tt_str resource)
+static size_t executor_of(struct tt_str resource)
 {
     struct tt_str rest = tt_str_skip(resource, sizeof NESTED - 1);
     bool is_nested = tt_str_starts(resource, TT_STR(NESTED)) &&
@@ -32,148 +32,148 @@ static size_t doer_of(struct tt_str resource)
     if (tt_str_starts(resource, TT_STR("object:create")) ||
         tt_str_starts(resource, TT_STR("object:apply")) ||
         tt_str_starts(resource, TT_STR("object:delete"))) {
-        return OURSELVES;
+        return BUILTIN;
     }
-    return is_nested ? MACHINE : tt_str_eq_c(resource, "approval") ? PERSON : WORKER;
+    return is_nested ? MACHINE : tt_str_eq_c(resource, "approval") ? APPROVER : WORKER;
 }
 
 /* Returns the executor of a task record. */
-static size_t remembered(yyjson_mut_val *task)
+static size_t recorded_executor(yyjson_mut_val *task)
 {
     struct tt_str kind = tt_json_mut_get_str(task, "kind");
-    size_t i = OURSELVES;
-    while (i > WORKER && !tt_str_eq_c(kind, doers[i].kind)) {
+    size_t i = BUILTIN;
+    while (i > WORKER && !tt_str_eq_c(kind, executors[i].kind)) {
         i--;
     }
     return i;
 }
 
-const char *doer_kind(yyjson_mut_val *task)
+const char *executor_kind(yyjson_mut_val *task)
 {
-    return doers[remembered(task)].kind;
+    return executors[recorded_executor(task)].kind;
 }
 
-bool doer_is_ourselves(yyjson_mut_val *task)
+bool executor_is_builtin(yyjson_mut_val *task)
 {
-    return remembered(task) == OURSELVES;
+    return recorded_executor(task) == BUILTIN;
 }
 
-struct tt_object_ref doer_ref(const struct play *play, yyjson_mut_val *task)
+struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_val *task)
 {
-    if (doer_is_ourselves(task)) {
-        return object_task_ref(play, task);
+    if (executor_is_builtin(task)) {
+        return object_task_ref(step, task);
     }
     return (struct tt_object_ref){.group = TT_STR(WORKFLOW_GROUP),
-                                  .resource = tt_str_c(doers[remembered(task)].plural),
-                                  .ns = play->view.ref.ns,
+                                  .resource = tt_str_c(executors[recorded_executor(task)].plural),
+                                  .ns = step->view.ref.ns,
                                   .name = tt_json_mut_get_str(task, "name")};
 }
 
-bool doer_has_activity(void *context, struct tt_str resource)
+bool executor_has_activity(void *context, struct tt_str resource)
 {
-    const struct play *play = context;
+    const struct execution_step *step = context;
     struct tt_str title = tt_str_skip(resource, sizeof ACTIVITY - 1);
     const struct tt_object_ref ref = {
         .group = TT_STR(WORKFLOW_GROUP),
         .resource = TT_STR("activities"),
-        .ns = play->view.ref.ns,
-        .name = tt_workflow_object_name(play->pass->arena, title, TT_STR(""))};
+        .ns = step->view.ref.ns,
+        .name = tt_workflow_object_name(step->pass->arena, title, TT_STR(""))};
     struct tt_view view;
     return !tt_str_starts(resource, TT_STR(ACTIVITY)) ||
-           tt_pass_get(play->pass, &ref, &view, NULL) != TT_OK || view.item != NULL;
+           tt_pass_get(step->pass, &ref, &view, NULL) != TT_OK || view.item != NULL;
 }
 
 /* ---- backing objects ---- */
 
-static yyjson_mut_val *work(const struct play *play, const struct tt_asl_task *task,
+static yyjson_mut_val *task_spec(const struct execution_step *step, const struct tt_asl_task *task,
                             struct tt_str deadline)
 {
-    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_doc *doc = step->object.doc;
     return TT_JSON_BUILD(
         doc, "{execution: %, state: %, resource: %, number: %, input: %, token: %, deadline: %?}",
-        TT_IN(play->view.ref.name), TT_IN(task->state), TT_IN(task->resource),
+        TT_IN(step->view.ref.name), TT_IN(task->state), TT_IN(task->resource),
         TT_IN((int64_t)task->number), TT_IN(tt_json_copy(doc, task->input)), TT_IN(task->token),
         TT_IN(deadline));
 }
 
-static yyjson_mut_val *question(const struct play *play, const struct tt_asl_task *task,
+static yyjson_mut_val *approval_spec(const struct execution_step *step, const struct tt_asl_task *task,
                                 struct tt_str deadline)
 {
-    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_doc *doc = step->object.doc;
     yyjson_mut_val *assignees = tt_json_member(task->input, TT_STR("assignees"));
     yyjson_mut_val *list =
         yyjson_mut_is_arr(assignees) ? tt_json_copy(doc, assignees) : yyjson_mut_arr(doc);
     return TT_JSON_BUILD(doc,
                          "{execution: %, state: %, title: %?, reason: %?, assignees: %, input: %,"
                          " deadline: %?}",
-                         TT_IN(play->view.ref.name), TT_IN(task->state),
+                         TT_IN(step->view.ref.name), TT_IN(task->state),
                          TT_IN(tt_json_mut_get_str(task->input, "title")),
                          TT_IN(tt_json_mut_get_str(task->input, "reason")), TT_IN(list),
                          TT_IN(tt_json_copy(doc, task->input)), TT_IN(deadline));
 }
 
 /* Parses the child's StateMachineArn. */
-static struct tt_workflow_choice choice_of(const struct tt_asl_task *task)
+static struct tt_workflow_target choice_of(const struct tt_asl_task *task)
 {
     struct tt_str arn = tt_json_mut_get_str(task->input, "StateMachineArn");
-    return tt_workflow_choice(
+    return tt_workflow_target(
         tt_str_starts(arn, TT_STR(MACHINE_ARN)) ? tt_str_skip(arn, sizeof MACHINE_ARN - 1) : arn);
 }
 
-static struct tt_str machine_of(const struct play *play, const struct tt_asl_task *task)
+static struct tt_str machine_of(const struct execution_step *step, const struct tt_asl_task *task)
 {
-    return tt_workflow_object_name(play->pass->arena, choice_of(task).title, TT_STR(""));
+    return tt_workflow_object_name(step->pass->arena, choice_of(task).title, TT_STR(""));
 }
 
 /* Returns the child execution's title. Express executions may share a name, so a UUID is appended,
  * as clients expect. */
-static struct tt_str title_of(const struct play *play, const struct tt_asl_task *task)
+static struct tt_str title_of(const struct execution_step *step, const struct tt_asl_task *task)
 {
-    struct tt_arena *arena = play->pass->arena;
+    struct tt_arena *arena = step->pass->arena;
     struct tt_str name = tt_str_head(tt_json_mut_get_str(task->input, "Name"), TITLE_SIZE_MAX);
     const struct tt_object_ref ref =
-        tt_workflow_machine(arena, play->view.ref.ns, machine_of(play, task), 0);
+        tt_workflow_machine(arena, step->view.ref.ns, machine_of(step, task), 0);
     struct tt_view machine;
     char uuid[TT_UUID_TEXT_SIZE];
-    if (name.len == 0 || tt_pass_get(play->pass, &ref, &machine, NULL) != TT_OK ||
+    if (name.len == 0 || tt_pass_get(step->pass, &ref, &machine, NULL) != TT_OK ||
         !tt_str_eq_c(tt_view_str(&machine, "spec.type"), "Express")) {
         return name;
     }
-    tt_rng_uuid(&play->pass->rng, uuid);
+    tt_rng_uuid(&step->pass->rng, uuid);
     const char *title = tt_arena_printf(arena, "%.*s:%s", TT_STR_ARG(name), uuid);
     return title != NULL ? tt_str_c(title) : name;
 }
 
 /* Builds the spec of a child Execution. */
-static yyjson_mut_val *run(const struct play *play, const struct tt_asl_task *task,
+static yyjson_mut_val *execution_spec(const struct execution_step *step, const struct tt_asl_task *task,
                            struct tt_str title)
 {
-    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_doc *doc = step->object.doc;
     yyjson_mut_val *input = tt_json_member(task->input, TT_STR("Input"));
-    const struct tt_workflow_choice choice = choice_of(task);
-    int64_t ttl_s = tt_view_i64(&play->view, "spec.ttlSecondsAfterFinished", -1);
+    const struct tt_workflow_target choice = choice_of(task);
+    int64_t ttl_s = tt_view_i64(&step->view, "spec.ttlSecondsAfterFinished", -1);
     yyjson_mut_val *spec = TT_JSON_BUILD(
         doc,
         "{stateMachine: %, version: %?, alias: %?, title: %?, input: %, depth: %, outermost: %}",
-        TT_IN(machine_of(play, task)), TT_IN(choice.version), TT_IN(choice.alias), TT_IN(title),
+        TT_IN(machine_of(step, task)), TT_IN(choice.version), TT_IN(choice.alias), TT_IN(title),
         TT_IN(input != NULL ? tt_json_copy(doc, input) : yyjson_mut_obj(doc)),
-        TT_IN(tt_view_i64(&play->view, "spec.depth", 0) + 1), TT_IN(play_outermost(&play->view)));
-    bool is_good =
+        TT_IN(tt_view_i64(&step->view, "spec.depth", 0) + 1), TT_IN(step_root_name(&step->view)));
+    bool ok =
         ttl_s < 0 || tt_json_put_i64(doc, spec, TT_STR("ttlSecondsAfterFinished"), ttl_s);
-    return is_good ? spec : NULL;
+    return ok ? spec : NULL;
 }
 
 /* Whether a name is unused, taken by another execution, or taken by the one with this title. */
-enum taken { FREE, ANOTHERS, SAME };
-static enum taken look_up(const struct play *play, struct tt_str name, struct tt_str machine,
+enum name_use { FREE, ANOTHERS, SAME };
+static enum name_use look_up(const struct execution_step *step, struct tt_str name, struct tt_str machine,
                           struct tt_str title)
 {
     const struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP),
                                       .resource = TT_STR("executions"),
-                                      .ns = play->view.ref.ns,
+                                      .ns = step->view.ref.ns,
                                       .name = name};
     struct tt_view view;
-    if (tt_pass_get(play->pass, &ref, &view, NULL) != TT_OK || view.item == NULL) {
+    if (tt_pass_get(step->pass, &ref, &view, NULL) != TT_OK || view.item == NULL) {
         return FREE;
     }
     return tt_str_eq(tt_view_str(&view, "spec.stateMachine"), machine) &&
@@ -184,29 +184,29 @@ static enum taken look_up(const struct play *play, struct tt_str name, struct tt
 
 /* Returns the object name for an execution title by the same rule as the API, so that an existing
  * execution is found. */
-static struct tt_str titled(const struct play *play, struct tt_str machine, struct tt_str title)
+static struct tt_str name_for_title(const struct execution_step *step, struct tt_str machine, struct tt_str title)
 {
-    struct tt_arena *arena = play->pass->arena;
+    struct tt_arena *arena = step->pass->arena;
     struct tt_str name = tt_workflow_object_name(arena, title, TT_STR("")),
                   other = tt_workflow_object_name(arena, title, machine);
-    enum taken taken = look_up(play, name, machine, title);
-    return taken == ANOTHERS || (taken == FREE && look_up(play, other, machine, title) == SAME)
+    enum name_use use = look_up(step, name, machine, title);
+    return use == ANOTHERS || (use == FREE && look_up(step, other, machine, title) == SAME)
                ? other
                : name;
 }
 
-static const char *name_of(const struct play *play, const struct tt_asl_task *task, size_t doer,
+static const char *name_of(const struct execution_step *step, const struct tt_asl_task *task, size_t executor,
                            struct tt_str title)
 {
-    struct tt_str prefix = tt_journal_task_prefix(&play->object),
-                  uid = tt_str_head(tt_view_uid(&play->view), 8);
-    struct tt_arena *arena = play->pass->arena;
-    if (doer == MACHINE && title.len > 0) {
-        struct tt_str name = titled(play, machine_of(play, task), title);
+    struct tt_str prefix = tt_journal_task_prefix(&step->object),
+                  uid = tt_str_head(tt_view_uid(&step->view), 8);
+    struct tt_arena *arena = step->pass->arena;
+    if (executor == MACHINE && title.len > 0) {
+        struct tt_str name = name_for_title(step, machine_of(step, task), title);
         return tt_arena_printf(arena, "%.*s", TT_STR_ARG(name));
     }
-    if (doer == MACHINE) {
-        struct tt_str head = tt_str_head(play->view.ref.name, NAME_KEPT);
+    if (executor == MACHINE) {
+        struct tt_str head = tt_str_head(step->view.ref.name, NAME_KEPT);
         return tt_arena_printf(arena, "%.*s-%.*s-%llu", TT_STR_ARG(head), TT_STR_ARG(uid),
                                (unsigned long long)task->number);
     }
@@ -214,25 +214,25 @@ static const char *name_of(const struct play *play, const struct tt_asl_task *ta
                            (unsigned long long)task->number);
 }
 
-yyjson_mut_val *doer_remember(const struct play *play, const struct tt_asl_task *task)
+yyjson_mut_val *executor_record(const struct execution_step *step, const struct tt_asl_task *task)
 {
-    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_doc *doc = step->object.doc;
     char text[TT_TIME_TEXT_SIZE];
     size_t size = task->deadline_ms > 0 ? tt_time_format(task->deadline_ms, text) : 0;
-    size_t doer = doer_of(task->resource);
-    if (doer == OURSELVES) {
-        return object_task_remember(play, task);
+    size_t executor = executor_of(task->resource);
+    if (executor == BUILTIN) {
+        return object_task_record(step, task);
     }
-    struct tt_str title = doer == MACHINE ? title_of(play, task) : TT_STR("");
-    yyjson_mut_val *spec = doer == WORKER   ? work(play, task, tt_str(text, size))
-                           : doer == PERSON ? question(play, task, tt_str(text, size))
-                                            : run(play, task, title);
-    const char *name = name_of(play, task, doer, title);
+    struct tt_str title = executor == MACHINE ? title_of(step, task) : TT_STR("");
+    yyjson_mut_val *spec = executor == WORKER   ? task_spec(step, task, tt_str(text, size))
+                           : executor == APPROVER ? approval_spec(step, task, tt_str(text, size))
+                                            : execution_spec(step, task, title);
+    const char *name = name_of(step, task, executor, title);
     struct tt_str sync =
-        tt_str_skip(task->resource, doer == MACHINE ? sizeof NESTED - 1 : SIZE_MAX);
-    struct tt_str machine = doer == MACHINE ? choice_of(task).title : TT_STR("");
+        tt_str_skip(task->resource, executor == MACHINE ? sizeof NESTED - 1 : SIZE_MAX);
+    struct tt_str machine = executor == MACHINE ? choice_of(task).title : TT_STR("");
     return TT_JSON_BUILD(doc, "{number: %, name: %, kind: %, sync: %?, machine: %?, make: %}",
-                         TT_IN((int64_t)task->number), TT_IN(name), TT_IN(doers[doer].kind),
+                         TT_IN((int64_t)task->number), TT_IN(name), TT_IN(executors[executor].kind),
                          TT_IN(sync), TT_IN(machine), TT_IN(spec));
 }
 
@@ -240,13 +240,13 @@ yyjson_mut_val *doer_remember(const struct play *play, const struct tt_asl_task 
 
 /* Reports whether the object has the recorded uid. Otherwise a user who may create such objects
  * could substitute one and forge the result. Records from older servers have no uid. */
-static bool is_ours(yyjson_mut_val *task, const struct tt_view *view)
+static bool has_recorded_uid(yyjson_mut_val *task, const struct tt_view *view)
 {
     struct tt_str uid = tt_json_mut_get_str(task, "uid");
     return uid.len == 0 || tt_str_eq(uid, tt_view_uid(view));
 }
 
-static struct tt_str kept(const struct play *play, yyjson_mut_val *val)
+static struct tt_str serialize(const struct execution_step *step, yyjson_mut_val *val)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
@@ -254,13 +254,13 @@ static struct tt_str kept(const struct play *play, yyjson_mut_val *val)
         return TT_STR("null");
     }
     tt_json_mut_write(&text, val);
-    char *copy = tt_buf_ok(&text) ? tt_arena_strndup(play->pass->arena, text.ptr, text.len) : NULL;
+    char *copy = tt_buf_ok(&text) ? tt_arena_strndup(step->pass->arena, text.ptr, text.len) : NULL;
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("null");
 }
 
-struct tt_str play_json(const struct play *play, yyjson_val *val)
+struct tt_str step_json(const struct execution_step *step, yyjson_val *val)
 {
-    return kept(play, val != NULL ? yyjson_val_mut_copy(play->object.doc, val) : NULL);
+    return serialize(step, val != NULL ? yyjson_val_mut_copy(step->object.doc, val) : NULL);
 }
 
 static bool fail(struct tt_asl_signal *signal, struct tt_str error, struct tt_str cause)
@@ -271,39 +271,39 @@ static bool fail(struct tt_asl_signal *signal, struct tt_str error, struct tt_st
     return true;
 }
 
-static bool begin(const struct play *play, yyjson_mut_val *task, struct tt_asl_signal *signal)
+static bool begin(const struct execution_step *step, yyjson_mut_val *task, struct tt_asl_signal *signal)
 {
     signal->kind = TT_ASL_TASK_STARTED;
     return tt_json_member(task, TT_STR("started")) == NULL &&
-           tt_json_put(play->object.doc, task, TT_STR("started"),
-                       yyjson_mut_true(play->object.doc));
+           tt_json_put(step->object.doc, task, TT_STR("started"),
+                       yyjson_mut_true(step->object.doc));
 }
 
-static bool hear_worker(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+static bool poll_worker(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                         struct tt_asl_signal *signal)
 {
-    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_doc *doc = step->object.doc;
     struct tt_str phase = tt_view_str(view, "status.phase");
-    struct tt_str beat = tt_view_str(view, "status.heartbeatTime");
-    signal->worker = play_text(view, "status.worker");
+    struct tt_str heartbeat = tt_view_str(view, "status.heartbeatTime");
+    signal->worker = step_text(view, "status.worker");
     if ((tt_str_eq_c(phase, "Running") || signal->worker.ptr != NULL) &&
-        begin(play, task, signal)) {
+        begin(step, task, signal)) {
         return true; /* a result, if any, is read next */
     }
     if (tt_str_eq_c(phase, "Succeeded")) {
         signal->kind = TT_ASL_TASK_SUCCEEDED;
-        signal->output = play_json(play, tt_json_get(view->root, "status.output"));
+        signal->output = step_json(step, tt_json_get(view->root, "status.output"));
         return true;
     }
     if (tt_str_eq_c(phase, "Failed")) {
-        return fail(signal, play_text(view, "status.error"), play_text(view, "status.cause"));
+        return fail(signal, step_text(view, "status.error"), step_text(view, "status.cause"));
     }
     signal->kind = TT_ASL_TASK_HEARTBEAT;
-    return beat.len > 0 && !tt_str_eq(beat, tt_json_mut_get_str(task, "heartbeat")) &&
-           tt_json_put_str(doc, task, TT_STR("heartbeat"), beat);
+    return heartbeat.len > 0 && !tt_str_eq(heartbeat, tt_json_mut_get_str(task, "heartbeat")) &&
+           tt_json_put_str(doc, task, TT_STR("heartbeat"), heartbeat);
 }
 
-static bool hear_person(const struct play *play, const struct tt_view *view,
+static bool poll_approval(const struct execution_step *step, const struct tt_view *view,
                         struct tt_asl_signal *signal)
 {
     struct tt_str decision = tt_view_str(view, "status.decision");
@@ -311,12 +311,12 @@ static bool hear_person(const struct play *play, const struct tt_view *view,
                   comment = tt_view_str(view, "status.comment");
     if (tt_str_eq_c(decision, "Rejected")) {
         const char *cause =
-            tt_arena_printf(play->pass->arena, "rejected by %.*s%s%.*s", TT_STR_ARG(by),
+            tt_arena_printf(step->pass->arena, "rejected by %.*s%s%.*s", TT_STR_ARG(by),
                             comment.len > 0 ? ": " : "", TT_STR_ARG(comment));
         return fail(signal, TT_STR("Rejected"), tt_str_c(cause != NULL ? cause : ""));
     }
     signal->kind = TT_ASL_TASK_SUCCEEDED;
-    signal->output = kept(play, TT_JSON_BUILD(play->object.doc, "{decision: %, by: %, comment: %}",
+    signal->output = serialize(step, TT_JSON_BUILD(step->object.doc, "{decision: %, by: %, comment: %}",
                                               TT_IN(decision), TT_IN(by), TT_IN(comment)));
     return decision.len > 0;
 }
@@ -337,10 +337,10 @@ static int64_t start_of(const struct tt_view *view)
 }
 
 /* Returns a payload as a JSON string for .sync and as a value for .sync:2. */
-static struct tt_json_in payload(const struct play *play, yyjson_mut_val *task, yyjson_val *value)
+static struct tt_json_in payload(const struct execution_step *step, yyjson_mut_val *task, yyjson_val *value)
 {
     return value != NULL && tt_str_eq_c(tt_json_mut_get_str(task, "sync"), ".sync")
-               ? tt_json_in_text(play_json(play, value))
+               ? tt_json_in_text(step_json(step, value))
                : tt_json_in_copy(value);
 }
 
@@ -352,22 +352,22 @@ static struct tt_str machine_title(yyjson_mut_val *task, const struct tt_view *v
 }
 
 /* Builds the StartExecution response. */
-static struct tt_str receipt(const struct play *play, yyjson_mut_val *task,
+static struct tt_str start_response(const struct execution_step *step, yyjson_mut_val *task,
                              const struct tt_view *view)
 {
-    return kept(play,
-                TT_JSON_BUILD(play->object.doc, "{ExecutionArn: %, StartDate: %}",
-                              TT_IN(tt_execution_arn(play->pass->arena, machine_title(task, view),
+    return serialize(step,
+                TT_JSON_BUILD(step->object.doc, "{ExecutionArn: %, StartDate: %}",
+                              TT_IN(tt_execution_arn(step->pass->arena, machine_title(task, view),
                                                      tt_workflow_title(view->root))),
                               TT_IN(start_of(view))));
 }
 
 /* Builds the DescribeExecution response, which Step Functions uses as the task result. */
-static struct tt_str describe(const struct play *play, yyjson_mut_val *task,
+static struct tt_str describe(const struct execution_step *step, yyjson_mut_val *task,
                               const struct tt_view *view)
 {
-    yyjson_mut_doc *doc = play->object.doc;
-    struct tt_arena *arena = play->pass->arena;
+    yyjson_mut_doc *doc = step->object.doc;
+    struct tt_arena *arena = step->pass->arena;
     struct tt_str title = tt_workflow_title(view->root), machine = machine_title(task, view);
     struct tt_str arn = tt_execution_arn(arena, machine, title);
     yyjson_val *output = tt_json_get(view->root, "status.output");
@@ -381,60 +381,60 @@ static struct tt_str describe(const struct play *play, yyjson_mut_val *task,
         TT_IN(tt_workflow_version_arn(arena, machine, tt_view_i64(view, "spec.version", 0))),
         TT_IN(tt_workflow_alias_arn(arena, machine, tt_view_str(view, "spec.alias"))),
         TT_IN(tt_workflow_status(view->root)), TT_IN(time_of(view, "status.completionTime")),
-        payload(play, task, tt_json_get(view->root, "spec.input")), payload(play, task, output),
+        payload(step, task, tt_json_get(view->root, "spec.input")), payload(step, task, output),
         TT_IN(tt_view_str(view, "status.error")), TT_IN(tt_view_str(view, "status.cause")));
-    bool is_good =
+    bool ok =
         output == NULL || tt_json_put(doc, out, TT_STR("OutputDetails"),
                                       TT_JSON_BUILD(doc, "{Included: %}", TT_IN((bool)true)));
-    return kept(play, is_good ? out : NULL);
+    return serialize(step, ok ? out : NULL);
 }
 
-static bool submit(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+static bool submit(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                    struct tt_asl_signal *signal)
 {
     signal->kind = TT_ASL_TASK_SUBMITTED;
-    signal->output = receipt(play, task, view);
+    signal->output = start_response(step, task, view);
     return tt_json_member(task, TT_STR("submitted")) == NULL &&
-           tt_json_put(play->object.doc, task, TT_STR("submitted"),
-                       yyjson_mut_true(play->object.doc));
+           tt_json_put(step->object.doc, task, TT_STR("submitted"),
+                       yyjson_mut_true(step->object.doc));
 }
 
-static bool hear_machine(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+static bool poll_child(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                          struct tt_asl_signal *signal)
 {
     struct tt_str kind, name, uid, phase = tt_view_str(view, "status.phase");
-    if (!is_ours(task, view) || !tt_view_controller(view, &kind, &name, &uid) ||
-        !tt_str_eq(uid, tt_view_uid(&play->view))) {
+    if (!has_recorded_uid(task, view) || !tt_view_controller(view, &kind, &name, &uid) ||
+        !tt_str_eq(uid, tt_view_uid(&step->view))) {
         return fail(signal, TT_STR("StepFunctions.ExecutionAlreadyExistsException"),
                     TT_STR("an execution with this name already exists"));
     }
-    bool is_waited_for = tt_json_mut_get_str(task, "sync").len > 0;
-    if (begin(play, task, signal) || (is_waited_for && submit(play, task, view, signal))) {
+    bool is_sync = tt_json_mut_get_str(task, "sync").len > 0;
+    if (begin(step, task, signal) || (is_sync && submit(step, task, view, signal))) {
         return true; /* a result, if any, is read next */
     }
-    if (is_waited_for && (phase.len == 0 || tt_str_eq_c(phase, "Running"))) {
+    if (is_sync && (phase.len == 0 || tt_str_eq_c(phase, "Running"))) {
         return false;
     }
-    if (is_waited_for && !tt_str_eq_c(phase, "Succeeded")) {
-        return fail(signal, TT_STR("States.TaskFailed"), describe(play, task, view));
+    if (is_sync && !tt_str_eq_c(phase, "Succeeded")) {
+        return fail(signal, TT_STR("States.TaskFailed"), describe(step, task, view));
     }
     signal->kind = TT_ASL_TASK_SUCCEEDED;
-    signal->output = is_waited_for ? describe(play, task, view) : receipt(play, task, view);
+    signal->output = is_sync ? describe(step, task, view) : start_response(step, task, view);
     return true;
 }
 
-bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+bool executor_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                struct tt_asl_signal *signal)
 {
-    if (doer_is_ourselves(task)) {
-        return object_task_hear(play, task, view, signal);
+    if (executor_is_builtin(task)) {
+        return object_task_poll(step, task, view, signal);
     }
     if (tt_json_member(task, TT_STR("refused")) != NULL) {
         return fail(signal, TT_STR("StepFunctions.ExecutionLimitExceeded"),
                     TT_STR("the root execution has too many nested executions"));
     }
     if (tt_json_member(task, TT_STR("machineMissing")) != NULL) {
-        struct tt_arena *arena = play->pass->arena;
+        struct tt_arena *arena = step->pass->arena;
         struct tt_str arn =
             tt_workflow_arn(arena, "stateMachine", tt_json_mut_get_str(task, "machine"));
         const char *cause =
@@ -446,43 +446,43 @@ bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_vi
         return fail(signal, TT_STR("States.TaskFailed"),
                     TT_STR("the task's backing object was deleted before the task finished"));
     }
-    if (remembered(task) != MACHINE && !is_ours(task, view)) {
+    if (recorded_executor(task) != MACHINE && !has_recorded_uid(task, view)) {
         return fail(signal, TT_STR("States.TaskFailed"),
                     TT_STR("another object has the name of the task's backing object"));
     }
-    switch (remembered(task)) {
-    case PERSON:
-        return hear_person(play, view, signal);
+    switch (recorded_executor(task)) {
+    case APPROVER:
+        return poll_approval(step, view, signal);
     case MACHINE:
-        return hear_machine(play, task, view, signal);
+        return poll_child(step, task, view, signal);
     default:
-        return hear_worker(play, task, view, signal);
+        return poll_worker(step, task, view, signal);
     }
 }
 
 /* ---- cancellation ---- */
 
-int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+int executor_cancel(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                  struct tt_err *err)
 {
     struct tt_object object;
     struct tt_str uid, name, kind;
-    if (doer_is_ourselves(task) || !is_ours(task, view)) {
+    if (executor_is_builtin(task) || !has_recorded_uid(task, view)) {
         return TT_OK; /* leave the object unchanged */
     }
-    if (remembered(task) != MACHINE) {
-        return tt_pass_delete(play->pass, view, -1, err);
+    if (recorded_executor(task) != MACHINE) {
+        return tt_pass_delete(step->pass, view, -1, err);
     }
-    bool is_ours =
-        tt_view_controller(view, &kind, &name, &uid) && tt_str_eq(uid, tt_view_uid(&play->view));
+    bool is_child =
+        tt_view_controller(view, &kind, &name, &uid) && tt_str_eq(uid, tt_view_uid(&step->view));
     bool has_ended = tt_view_str(view, "status.completionTime").len > 0;
-    if (!is_ours || has_ended || tt_json_mut_get_str(task, "sync").len == 0) {
+    if (!is_child || has_ended || tt_json_mut_get_str(task, "sync").len == 0) {
         return TT_OK; /* kept as a record, or runs independently */
     }
-    int r = tt_pass_edit(play->pass, view, &object, err);
+    int r = tt_pass_edit(step->pass, view, &object, err);
     if (r == TT_OK &&
         !tt_json_set(object.doc, object.root, "spec.stop", yyjson_mut_true(object.doc))) {
         r = TT_FAIL(err, TT_ETOOLARGE, "stop execution: memory limit exceeded");
     }
-    return r == TT_OK ? tt_pass_update(play->pass, view, &object, TT_PART_MAIN, err) : r;
+    return r == TT_OK ? tt_pass_update(step->pass, view, &object, TT_PART_MAIN, err) : r;
 }

@@ -27,7 +27,7 @@ enum {
     ROWS_BESIDE = 4,           /* writes per execution besides its history */
     STALE_MAX = 64 << 20,      /* bytes pinned by stale entries */
     YOUNG_MS = 60 * 1000,      /* exempt from early eviction for this long */
-    LOOK_AGAIN_MS = 30 * 1000, /* interval of the limit check */
+    RECHECK_MS = 30 * 1000, /* interval of the limit check */
     NAMESPACES_MAX = 1 << 20,
     KEPT_MAX = 1000000,
     OBJECT_SIZE = 1280,    /* bytes of a typical object */
@@ -45,11 +45,11 @@ struct heap {
     struct due *items;  /* owned */
     size_t count;       /* excluding taken entries */
     size_t taken_count;
-    size_t room;        /* of `items` */
+    size_t capacity;        /* of `items` */
 };
 
 /* The finished executions of a namespace. */
-struct shelf {
+struct ns_queue {
     struct heap young;   /* just finished, until they age or expire */
     struct heap old;     /* all others, by expiry time */
     uint64_t size;       /* bytes of all their objects */
@@ -59,7 +59,7 @@ struct shelf {
 
 struct expiry {
     struct tt_controller controller; /* first member */
-    struct tt_map *shelves;          /* owned; namespace to struct ns_queue */
+    struct tt_map *queues;          /* owned; namespace to struct ns_queue */
     struct tt_executions_kept max;   /* for all namespaces together */
     uint64_t size;                   /* bytes of all queued objects */
 };
@@ -80,9 +80,9 @@ static struct expiry *expiry_of(struct tt_controller *controller)
 static void push(struct heap *heap, struct due due)
 {
     size_t used = heap->count + heap->taken_count;
-    if (used == heap->room) {
-        heap->room = heap->room == 0 ? 4 : 2 * heap->room;
-        heap->items = tt_xrealloc(heap->items, heap->room * sizeof *heap->items);
+    if (used == heap->capacity) {
+        heap->capacity = heap->capacity == 0 ? 4 : 2 * heap->capacity;
+        heap->items = tt_xrealloc(heap->items, heap->capacity * sizeof *heap->items);
     }
     if (heap->taken_count > 0) { /* keep the taken entries after the heap */
         heap->items[used] = heap->items[heap->count];
@@ -122,81 +122,81 @@ static void heap_fini(struct heap *heap)
     tt_free(heap->items);
 }
 
-static void drop(struct shelf *shelf, const struct due *due)
+static void drop(struct ns_queue *queue, const struct due *due)
 {
     uint64_t size = due->item->value.bytes.len;
-    shelf->size -= size;
-    *shelf->all_size -= size;
-    shelf->stale_size -= tt_u64_min(shelf->stale_size, size);
+    queue->size -= size;
+    *queue->all_size -= size;
+    queue->stale_size -= tt_u64_min(queue->stale_size, size);
     tt_item_unref(due->item);
 }
 
-static void shelf_free(void *value)
+static void queue_free(void *value)
 {
-    struct shelf *shelf = value;
-    heap_fini(&shelf->young);
-    heap_fini(&shelf->old);
-    tt_free(shelf);
+    struct ns_queue *queue = value;
+    heap_fini(&queue->young);
+    heap_fini(&queue->old);
+    tt_free(queue);
 }
 
-static void forget_all(struct tt_controller *controller)
+static void expiry_reset(struct tt_controller *controller)
 {
-    tt_map_free(expiry_of(controller)->shelves);
-    expiry_of(controller)->shelves = tt_map_new(NAMESPACES_MAX, shelf_free);
+    tt_map_free(expiry_of(controller)->queues);
+    expiry_of(controller)->queues = tt_map_new(NAMESPACES_MAX, queue_free);
     expiry_of(controller)->size = 0;
 }
 
 /* ---- reconciling ---- */
 
-static bool is_there(const struct tt_pass *pass, const struct tt_item *item)
+static bool is_current(const struct tt_pass *pass, const struct tt_item *item)
 {
     const struct tt_item *now = tt_version_get(pass->version, item->key);
     return now != NULL && now->mod_revision == item->mod_revision;
 }
 
 /* Returns the entries that the last pass took to the heap, dropping those that were deleted. */
-static void give_back(struct shelf *shelf, const struct tt_pass *pass)
+static void restore_taken(struct ns_queue *queue, const struct tt_pass *pass)
 {
-    struct heap *old = &shelf->old;
+    struct heap *old = &queue->old;
     while (old->taken_count > 0) {
         struct due due = old->items[old->count + --old->taken_count];
-        if (is_there(pass, due.item)) {
+        if (is_current(pass, due.item)) {
             push(old, due);
         } else {
-            drop(shelf, &due);
+            drop(queue, &due);
         }
     }
 }
 
-static void let_age(struct shelf *shelf, uint64_t now_ms)
+static void promote_young(struct ns_queue *queue, uint64_t now_ms)
 {
-    while (shelf->young.count > 0 && shelf->young.items[0].at_ms <= now_ms) {
-        struct due due = pop(&shelf->young);
+    while (queue->young.count > 0 && queue->young.items[0].at_ms <= now_ms) {
+        struct due due = pop(&queue->young);
         due.at_ms = due.wall_ms;
-        push(&shelf->old, due);
+        push(&queue->old, due);
     }
 }
 
 /* Reports whether a queue needs purging. In total, stale entries pin about STALE_MAX plus an eighth
  * of the queued size at most. */
-static bool is_stale(const struct expiry *expiry, const struct shelf *shelf)
+static bool is_stale(const struct expiry *expiry, const struct ns_queue *queue)
 {
-    return shelf->stale_size > STALE_MAX / tt_map_count(expiry->shelves) + shelf->size / 8;
+    return queue->stale_size > STALE_MAX / tt_map_count(expiry->queues) + queue->size / 8;
 }
 
 /* Drops the stale entries. Rebuilding in place is safe, because the heap never grows past the read
  * position. */
-static void drop_stale(struct shelf *shelf, struct heap *heap, const struct tt_pass *pass)
+static void drop_stale(struct ns_queue *queue, struct heap *heap, const struct tt_pass *pass)
 {
     size_t count = heap->count;
     TT_ASSERT(heap->taken_count == 0);
     heap->count = 0;
     for (size_t i = 0; i < count; i++) {
         struct due due = heap->items[i];
-        if (is_there(pass, due.item)) {
+        if (is_current(pass, due.item)) {
             push(heap, due);
         } else {
-            drop(shelf, &due);
+            drop(queue, &due);
         }
     }
 }
@@ -223,33 +223,33 @@ static uint64_t beyond(uint64_t all, uint64_t all_max, uint64_t own, uint64_t sh
 }
 
 static struct surplus surplus_of(const struct expiry *expiry, const struct tt_pass *pass,
-                                 struct tt_str ns, const struct shelf *shelf)
+                                 struct tt_str ns, const struct ns_queue *queue)
 {
     const struct tt_executions_kept *max = &expiry->max;
-    size_t parts = tt_map_count(expiry->shelves);
+    size_t parts = tt_map_count(expiry->queues);
     return (struct surplus){.count = beyond(count_executions(pass, TT_STR("")), max->count,
                                             count_executions(pass, ns), max->count / parts),
                             .size =
-                                beyond(expiry->size, max->size, shelf->size, max->size / parts)};
+                                beyond(expiry->size, max->size, queue->size, max->size / parts)};
 }
 
 /* Deletes one execution. Clears *ret_fits if it must wait for the next pass. */
 static int remove_one(struct tt_pass *pass, const struct tt_item *item, bool *ret_fits,
                       struct tt_err *err)
 {
-    struct play play = {.pass = pass};
-    int r = tt_pass_peek(pass, item, &play.view, err);
-    size_t rows = r == TT_OK ? history_count(&play) + ROWS_BESIDE : 0;
+    struct execution_step step = {.pass = pass};
+    int r = tt_pass_peek(pass, item, &step.view, err);
+    size_t rows = r == TT_OK ? history_count(&step) + ROWS_BESIDE : 0;
     *ret_fits = pass->write_count == 0 || pass->write_count + rows <= TT_PASS_WRITES_MAX;
-    r = r == TT_OK && *ret_fits ? tt_pass_edit(pass, &play.view, &play.object, err) : r;
-    return r == TT_OK && *ret_fits ? play_expire(&play, err) : r;
+    r = r == TT_OK && *ret_fits ? tt_pass_edit(pass, &step.view, &step.object, err) : r;
+    return r == TT_OK && *ret_fits ? step_expire(&step, err) : r;
 }
 
 /* Takes the next execution to delete, skipping duplicates. Returns false if there is none. */
-static bool take(struct heap *old, uint64_t now_ms, bool is_crowded,
+static bool take(struct heap *old, uint64_t now_ms, bool is_over_limit,
                  const struct tt_item **ret_item)
 {
-    while (old->count > 0 && (is_crowded || old->items[0].at_ms <= now_ms)) {
+    while (old->count > 0 && (is_over_limit || old->items[0].at_ms <= now_ms)) {
         struct due due = pop(old);
         const struct due *taken = &old->items[old->count + 1];
         bool is_new = true;
@@ -267,25 +267,25 @@ static bool take(struct heap *old, uint64_t now_ms, bool is_crowded,
 }
 
 /* Returns the requeue delay, or 0 if the queue is empty. */
-static uint64_t requeue_after_of(const struct shelf *shelf, uint64_t now_ms)
+static uint64_t requeue_after_of(const struct ns_queue *queue, uint64_t now_ms)
 {
-    uint64_t next_ms = now_ms + LOOK_AGAIN_MS;
-    if (shelf->old.taken_count == 0 && shelf->old.count + shelf->young.count == 0) {
+    uint64_t next_ms = now_ms + RECHECK_MS;
+    if (queue->old.taken_count == 0 && queue->old.count + queue->young.count == 0) {
         return 0;
     }
-    if (shelf->old.count > 0) {
-        next_ms = tt_u64_min(next_ms, shelf->old.items[0].at_ms);
+    if (queue->old.count > 0) {
+        next_ms = tt_u64_min(next_ms, queue->old.items[0].at_ms);
     }
-    if (shelf->young.count > 0) {
-        next_ms = tt_u64_min(next_ms, shelf->young.items[0].at_ms);
+    if (queue->young.count > 0) {
+        next_ms = tt_u64_min(next_ms, queue->young.items[0].at_ms);
     }
-    return shelf->old.taken_count > 0 || next_ms <= now_ms ? 1 : next_ms - now_ms;
+    return queue->old.taken_count > 0 || next_ms <= now_ms ? 1 : next_ms - now_ms;
 }
 
-static int remove_many(struct shelf *shelf, struct tt_pass *pass, struct surplus surplus,
+static int remove_many(struct ns_queue *queue, struct tt_pass *pass, struct surplus surplus,
                        struct tt_err *err)
 {
-    struct heap *old = &shelf->old;
+    struct heap *old = &queue->old;
     const struct tt_item *item;
     size_t size = 0;
     bool fits = true;
@@ -293,7 +293,7 @@ static int remove_many(struct shelf *shelf, struct tt_pass *pass, struct surplus
     while (r == TT_OK && fits && size < TEXT_SIZE_MAX && old->taken_count < TAKEN_MAX &&
            take(old, pass->now_ms, surplus.count > 0 || surplus.size > 0, &item)) {
         size += item->value.bytes.len;
-        if (is_there(pass, item)) {
+        if (is_current(pass, item)) {
             surplus.count -= surplus.count > 0;
             surplus.size -= tt_u64_min(surplus.size, item->value.bytes.len);
             r = remove_one(pass, item, &fits, err);
@@ -302,7 +302,7 @@ static int remove_many(struct shelf *shelf, struct tt_pass *pass, struct surplus
     if (r != TT_OK && r != TT_EBUSY) { /* report it once and drop it, so others proceed */
         struct due bad = old->items[old->count];
         old->items[old->count] = old->items[old->count + --old->taken_count];
-        drop(shelf, &bad);
+        drop(queue, &bad);
     }
     return r;
 }
@@ -312,37 +312,37 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
                             struct tt_err *err)
 {
     struct expiry *expiry = expiry_of(self);
-    struct shelf *shelf = tt_map_get(expiry->shelves, key);
-    if (shelf == NULL) {
+    struct ns_queue *queue = tt_map_get(expiry->queues, key);
+    if (queue == NULL) {
         return TT_OK;
     }
-    give_back(shelf, pass);
-    let_age(shelf, pass->now_ms);
-    if (is_stale(expiry, shelf)) {
-        drop_stale(shelf, &shelf->young, pass);
-        drop_stale(shelf, &shelf->old, pass);
-        shelf->stale_size = 0;
+    restore_taken(queue, pass);
+    promote_young(queue, pass->now_ms);
+    if (is_stale(expiry, queue)) {
+        drop_stale(queue, &queue->young, pass);
+        drop_stale(queue, &queue->old, pass);
+        queue->stale_size = 0;
     }
-    if (shelf->young.count + shelf->old.count == 0) {
-        (void)tt_map_remove(expiry->shelves, key); /* found above */
+    if (queue->young.count + queue->old.count == 0) {
+        (void)tt_map_remove(expiry->queues, key); /* found above */
         return TT_OK;
     }
-    int r = remove_many(shelf, pass, surplus_of(expiry, pass, key, shelf), err);
-    pass->requeue_after_ms = requeue_after_of(shelf, pass->now_ms);
+    int r = remove_many(queue, pass, surplus_of(expiry, pass, key, queue), err);
+    pass->requeue_after_ms = requeue_after_of(queue, pass->now_ms);
     return r;
 }
 
 /* ---- observing ---- */
 
 /* Accounts for the stale entry that a change of a finished execution leaves behind. */
-static void note_stale(const struct expiry *expiry, const struct tt_item *prev, struct tt_str ns,
+static void count_stale(const struct expiry *expiry, const struct tt_item *prev, struct tt_str ns,
                        struct tt_observer *observer)
 {
-    struct shelf *shelf = tt_map_get(expiry->shelves, ns);
-    if (shelf != NULL &&
+    struct ns_queue *queue = tt_map_get(expiry->queues, ns);
+    if (queue != NULL &&
         tt_observe_text(observer, prev, TT_STR("status"), TT_STR("completionTime")).len > 0) {
-        shelf->stale_size += prev->value.bytes.len;
-        if (is_stale(expiry, shelf)) {
+        queue->stale_size += prev->value.bytes.len;
+        if (is_stale(expiry, queue)) {
             tt_observe_add(observer, ns, 0);
         }
     }
@@ -350,18 +350,18 @@ static void note_stale(const struct expiry *expiry, const struct tt_item *prev, 
 
 /* Returns the namespace's queue, creating it if necessary. Returns NULL if there are too many
  * namespaces. */
-static struct shelf *shelf_of(struct expiry *expiry, struct tt_str ns)
+static struct ns_queue *queue_of(struct expiry *expiry, struct tt_str ns)
 {
-    struct shelf *shelf = tt_map_get(expiry->shelves, ns);
-    if (shelf == NULL) {
-        shelf = TT_NEW(struct shelf);
-        shelf->all_size = &expiry->size;
-        if (tt_map_set(expiry->shelves, ns, shelf, NULL) != TT_OK) {
-            tt_free(shelf);
+    struct ns_queue *queue = tt_map_get(expiry->queues, ns);
+    if (queue == NULL) {
+        queue = TT_NEW(struct ns_queue);
+        queue->all_size = &expiry->size;
+        if (tt_map_set(expiry->queues, ns, queue, NULL) != TT_OK) {
+            tt_free(queue);
             return NULL;
         }
     }
-    return shelf;
+    return queue;
 }
 
 static void expiry_observe(struct tt_controller *self, const struct tt_change *change,
@@ -374,29 +374,29 @@ static void expiry_observe(struct tt_controller *self, const struct tt_change *c
         return;
     }
     if (change->prev != NULL) {
-        note_stale(expiry_of(self), change->prev, ref->ns, observer);
+        count_stale(expiry_of(self), change->prev, ref->ns, observer);
     }
-    if (!tt_observe_view(observer, change->item, &view) || !play_rests(&view, &due.wall_ms) ||
+    if (!tt_observe_view(observer, change->item, &view) || !step_is_idle(&view, &due.wall_ms) ||
         due.wall_ms == 0 || !tt_time_parse(tt_view_str(&view, "status.completionTime"), &end_ms) ||
         tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0) { /* only the spec can request deletion */
         return;
     }
-    struct shelf *shelf = shelf_of(expiry_of(self), ref->ns);
-    if (shelf != NULL) {
+    struct ns_queue *queue = queue_of(expiry_of(self), ref->ns);
+    if (queue != NULL) {
         (void)tt_item_ref(due.item);
-        shelf->size += due.item->value.bytes.len;
-        *shelf->all_size += due.item->value.bytes.len;
+        queue->size += due.item->value.bytes.len;
+        *queue->all_size += due.item->value.bytes.len;
         bool is_young = due.wall_ms > observer->wall_ms && end_ms + YOUNG_MS > observer->wall_ms;
         due.at_ms = is_young ? tt_u64_min(due.wall_ms, end_ms + YOUNG_MS) : due.wall_ms;
-        push(is_young ? &shelf->young : &shelf->old, due);
-        tt_observe_add(observer, ref->ns, LOOK_AGAIN_MS);
+        push(is_young ? &queue->young : &queue->old, due);
+        tt_observe_add(observer, ref->ns, RECHECK_MS);
         tt_observe_add_at(observer, ref->ns, due.wall_ms);
     }
 }
 
 static void expiry_free(struct tt_controller *self)
 {
-    tt_map_free(expiry_of(self)->shelves);
+    tt_map_free(expiry_of(self)->queues);
     tt_free(expiry_of(self));
 }
 
@@ -414,7 +414,7 @@ static const struct tt_controller declaration = {
     .component = "workflow-controller",
     .observe = expiry_observe,
     .reconcile = reconcile_expiry,
-    .reset = forget_all,
+    .reset = expiry_reset,
     .free = expiry_free,
 };
 
@@ -423,6 +423,6 @@ struct tt_controller *tt_expiry_controller_new(struct tt_executions_kept max)
     struct expiry *expiry = TT_NEW(struct expiry);
     expiry->max = max;
     tt_controller_init(&expiry->controller, &declaration);
-    forget_all(&expiry->controller);
+    expiry_reset(&expiry->controller);
     return &expiry->controller;
 }

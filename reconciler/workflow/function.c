@@ -23,7 +23,7 @@ enum {
 /* ---- the function name ---- */
 
 /* Parses "NAME", "ACCOUNT:function:NAME" or a full ARN, with an optional qualifier. */
-static void take_name(struct function_task *ret, struct tt_str text)
+static void parse_name(struct function_task *ret, struct tt_str text)
 {
     ptrdiff_t at = text.len > 0 ? tt_str_find_str(text, TT_STR(MARK)) : -1;
     ret->qualifier = tt_str_skip(text, at >= 0 ? (size_t)at + sizeof MARK - 1 : 0);
@@ -39,10 +39,10 @@ struct function_task function_task_of(const struct tt_view *task)
     struct tt_str resource = tt_view_str(task, "spec.resource");
     struct tt_str rest = tt_str_skip(resource, sizeof INVOKE - 1);
     if (tt_str_starts(resource, TT_STR(FUNCTION_ARN))) {
-        take_name(&found, resource);
+        parse_name(&found, resource);
     } else if (tt_str_starts(resource, TT_STR(INVOKE)) &&
                (rest.len == 0 || tt_str_eq_c(rest, CALLBACK))) {
-        take_name(&found, tt_view_str(task, "spec.input.FunctionName"));
+        parse_name(&found, tt_view_str(task, "spec.input.FunctionName"));
         found.is_service = true;
         found.by_token = rest.len > 0;
         if (found.qualifier.len == 0) {
@@ -116,7 +116,7 @@ static yyjson_mut_val *fail(yyjson_mut_doc *doc, struct tt_str error, yyjson_val
 
 /* Builds the status for a Lambda service error. The name comes from a header such as
  * "ResourceNotFoundException:http://..." or else from the status code. */
-static yyjson_mut_val *refuse(yyjson_mut_doc *doc, int64_t code, yyjson_val *result)
+static yyjson_mut_val *service_error(yyjson_mut_doc *doc, int64_t code, yyjson_val *result)
 {
     struct tt_str type = header(result, "x-amzn-errortype"), name = TT_STR("");
     char error[sizeof "Lambda." + TT_FUNCTION_NAME_SIZE];
@@ -151,7 +151,7 @@ yyjson_mut_val *function_status(yyjson_mut_doc *doc, const struct function_task 
     struct tt_str error = tt_json_get_str(body, "errorType"),
                   version = header(result, "x-amz-executed-version");
     if (code >= 300) { /* redirects are not followed */
-        return refuse(doc, code, result);
+        return service_error(doc, code, result);
     }
     if (has_raised(result)) {
         return fail(doc, error.len > 0 ? error : TT_STR("Lambda.Unknown"), body);

@@ -20,7 +20,7 @@ enum {
     FUNCTION_MS_MAX = 15 * 60 * 1000, /* Lambda's limit */
     CAUSE_SIZE_MAX = 4096,
     TEXT_SIZE_MAX = 120 << 10, /* escaping in the request may double it */
-    IDLE_MAX = 1000000,        /* unclaimed function tasks per namespace */
+    UNCLAIMED_MAX = 1000000,        /* unclaimed function tasks per namespace */
 };
 #define RESOURCE  "arn:aws:states:::http:invoke"
 #define FINALIZER WORKFLOW_GROUP "/request"
@@ -30,10 +30,10 @@ enum {
 
 struct http_controller {
     struct tt_controller base; /* first member */
-    struct tt_index *idle;     /* namespace to unclaimed function tasks */
+    struct tt_index *unclaimed;     /* namespace to unclaimed function tasks */
 };
 
-struct http_plan {
+struct http_pass {
     struct tt_pass *pass;          /* borrowed */
     struct tt_view view;           /* the Task */
     struct tt_object object;       /* mutable copy */
@@ -41,118 +41,118 @@ struct http_plan {
     struct tt_effect_row call;     /* the request's effect */
 };
 
-static bool is_function(const struct http_plan *plan)
+static bool is_function(const struct http_pass *rec)
 {
-    return plan->function.name.len > 0;
+    return rec->function.name.len > 0;
 }
 
 /* ---- requests ---- */
 
 /* Returns the request timeout. The execution enforces the deadline itself; spec.deadline is
  * truncated to seconds, so one second is added to avoid cancelling early. */
-static uint32_t timeout_of(const struct http_plan *plan)
+static uint32_t timeout_of(const struct http_pass *rec)
 {
-    uint64_t most_ms = is_function(plan) ? FUNCTION_MS_MAX : TIMEOUT_MS_MAX;
-    uint64_t deadline_ms = 0, now_ms = plan->pass->now_ms;
-    bool has_one = tt_time_parse(tt_view_str(&plan->view, "spec.deadline"), &deadline_ms);
+    uint64_t most_ms = is_function(rec) ? FUNCTION_MS_MAX : TIMEOUT_MS_MAX;
+    uint64_t deadline_ms = 0, now_ms = rec->pass->now_ms;
+    bool has_one = tt_time_parse(tt_view_str(&rec->view, "spec.deadline"), &deadline_ms);
     deadline_ms += 1000;
     uint64_t left_ms = has_one && deadline_ms > now_ms ? deadline_ms - now_ms : most_ms;
     return (uint32_t)(left_ms < most_ms ? left_ms : most_ms);
 }
 
 /* Finds the task's Function, or the default one. ret->item is NULL if neither exists. */
-static int find_endpoint(const struct http_plan *plan, struct tt_view *ret, struct tt_err *err)
+static int find_endpoint(const struct http_pass *rec, struct tt_view *ret, struct tt_err *err)
 {
-    const char *const names[] = {plan->function.object, ANY};
+    const char *const names[] = {rec->function.object, ANY};
     int r = TT_OK;
     ret->item = NULL;
     for (size_t i = 0; i < 2 && r == TT_OK && ret->item == NULL; i++) {
         const struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP),
                                           .resource = TT_STR("functions"),
-                                          .ns = plan->view.ref.ns,
+                                          .ns = rec->view.ref.ns,
                                           .name = tt_str_c(names[i])};
-        r = tt_pass_get(plan->pass, &ref, ret, err);
+        r = tt_pass_get(rec->pass, &ref, ret, err);
     }
     return r;
 }
 
-static yyjson_mut_val *fail(const struct http_plan *plan, const char *error, struct tt_str cause)
+static yyjson_mut_val *fail(const struct http_pass *rec, const char *error, struct tt_str cause)
 {
-    return TT_JSON_BUILD(plan->object.doc, "{phase: %, error: %, cause: %}", TT_IN("Failed"),
+    return TT_JSON_BUILD(rec->object.doc, "{phase: %, error: %, cause: %}", TT_IN("Failed"),
                          TT_IN(error), TT_IN(cause));
 }
 
 /* Fails a Task whose request is too large, because a retry cannot succeed. */
-static int refuse(struct http_plan *plan, struct tt_err *err)
+static int fail_too_large(struct http_pass *rec, struct tt_err *err)
 {
-    yyjson_mut_val *status = fail(plan, TOO_LARGE, TT_STR("the request exceeds the size limit"));
-    return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
-               ? tt_pass_replace(plan->pass, &plan->view, &plan->object, err)
+    yyjson_mut_val *status = fail(rec, TOO_LARGE, TT_STR("the request exceeds the size limit"));
+    return status != NULL && tt_json_set(rec->object.doc, rec->object.root, "status", status)
+               ? tt_pass_replace(rec->pass, &rec->view, &rec->object, err)
                : TT_TOO_LARGE(err, "the task status");
 }
 
 /* JSON-encodes a function's string payload, because the effector sends strings verbatim; older
  * servers understand this form too. Returns true if the result would be too large, so that the
  * effector must encode it. */
-static bool leaves_text(const struct http_plan *plan, yyjson_mut_val *input)
+static bool defer_encoding(const struct http_pass *rec, yyjson_mut_val *input)
 {
     yyjson_mut_val *body = tt_json_member(input, TT_STR("RequestBody"));
     TT_AUTO_BUF struct tt_buf text;
-    if (!is_function(plan) || !yyjson_mut_is_str(body)) {
+    if (!is_function(rec) || !yyjson_mut_is_str(body)) {
         return false;
     }
     tt_buf_init(&text, TEXT_SIZE_MAX);
     tt_json_mut_write(&text, body);
     return !tt_buf_ok(&text) ||
-           !tt_json_set_str(plan->object.doc, input, "RequestBody", tt_buf_view(&text));
+           !tt_json_set_str(rec->object.doc, input, "RequestBody", tt_buf_view(&text));
 }
 
-static int begin(struct http_plan *plan, yyjson_mut_val *input, struct tt_str scope,
+static int begin(struct http_pass *rec, yyjson_mut_val *input, struct tt_str scope,
                  struct tt_err *err)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    bool is_left = leaves_text(plan, input);
+    yyjson_mut_doc *doc = rec->object.doc;
+    bool is_deferred = defer_encoding(rec, input);
     const struct tt_effect effect = {
         .name = CALL,
-        .class = is_function(plan) ? "function" : "http",
+        .class = is_function(rec) ? "function" : "http",
         .request =
             TT_JSON_BUILD(doc, "{namespace: %, scope: %?, isJson: %?, input: %}",
-                          TT_IN(plan->view.ref.ns), TT_IN(scope), TT_IN(is_left), TT_IN(input)),
-        .timeout_ms = timeout_of(plan)};
+                          TT_IN(rec->view.ref.ns), TT_IN(scope), TT_IN(is_deferred), TT_IN(input)),
+        .timeout_ms = timeout_of(rec)};
     struct tt_err why;
     tt_err_init(&why);
-    int r = effect.request != NULL ? tt_effect_begin(plan->pass, &plan->view, &effect, &why)
+    int r = effect.request != NULL ? tt_effect_begin(rec->pass, &rec->view, &effect, &why)
                                    : TT_ETOOLARGE;
     if (r == TT_ETOOLARGE) {
-        return refuse(plan, err);
+        return fail_too_large(rec, err);
     }
     if (r != TT_OK) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&why));
     }
-    return tt_object_add_finalizer(&plan->object, TT_STR(FINALIZER)) &&
-                   tt_json_set_str(doc, plan->object.root, "status.phase", TT_STR("Running"))
-               ? tt_pass_replace(plan->pass, &plan->view, &plan->object, err)
+    return tt_object_add_finalizer(&rec->object, TT_STR(FINALIZER)) &&
+                   tt_json_set_str(doc, rec->object.root, "status.phase", TT_STR("Running"))
+               ? tt_pass_replace(rec->pass, &rec->view, &rec->object, err)
                : TT_TOO_LARGE(err, "the task status");
 }
 
-static int take(struct http_plan *plan, struct tt_err *err)
+static int claim(struct http_pass *rec, struct tt_err *err)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
+    yyjson_mut_doc *doc = rec->object.doc;
     struct tt_view endpoint;
-    if (!is_function(plan)) {
-        yyjson_val *input = tt_json_get(plan->view.root, "spec.input");
-        return begin(plan, yyjson_val_mut_copy(doc, input), TT_STR(""), err);
+    if (!is_function(rec)) {
+        yyjson_val *input = tt_json_get(rec->view.root, "spec.input");
+        return begin(rec, yyjson_val_mut_copy(doc, input), TT_STR(""), err);
     }
-    int r = find_endpoint(plan, &endpoint, err);
+    int r = find_endpoint(rec, &endpoint, err);
     if (r != TT_OK || endpoint.item == NULL) {
         return r;
     }
     struct tt_str region = tt_view_str(&endpoint, "spec.region");
-    const char *scope = region.len > 0 ? tt_arena_printf(plan->pass->arena, "aws:amz:%.*s:lambda",
+    const char *scope = region.len > 0 ? tt_arena_printf(rec->pass->arena, "aws:amz:%.*s:lambda",
                                                          TT_STR_ARG(region))
                                        : "";
     return scope != NULL
-               ? begin(plan, function_request(doc, &plan->function, &plan->view, &endpoint),
+               ? begin(rec, function_request(doc, &rec->function, &rec->view, &endpoint),
                        tt_str_c(scope), err)
                : TT_TOO_LARGE(err, "the task status");
 }
@@ -160,81 +160,81 @@ static int take(struct http_plan *plan, struct tt_err *err)
 /* ---- responses ---- */
 
 /* Builds the Task's status from the finished effect, with Step Functions error names. */
-static yyjson_mut_val *status_of(const struct http_plan *plan)
+static yyjson_mut_val *status_of(const struct http_pass *rec)
 {
-    yyjson_mut_doc *doc = plan->object.doc;
-    struct tt_arena *arena = plan->pass->arena;
-    int64_t code = tt_json_get_i64(plan->call.result, "StatusCode", 0);
+    yyjson_mut_doc *doc = rec->object.doc;
+    struct tt_arena *arena = rec->pass->arena;
+    int64_t code = tt_json_get_i64(rec->call.result, "StatusCode", 0);
     TT_AUTO_BUF struct tt_buf body;
-    if (plan->call.code != TT_OK) {
-        const char *error = plan->call.code == TT_EFORBIDDEN  ? "States.Permissions"
-                            : plan->call.code == TT_ETIMEOUT  ? "States.Timeout"
-                            : plan->call.code == TT_ETOOLARGE ? TOO_LARGE
-                            : is_function(plan)               ? "Lambda.SdkClientException"
+    if (rec->call.code != TT_OK) {
+        const char *error = rec->call.code == TT_EFORBIDDEN  ? "States.Permissions"
+                            : rec->call.code == TT_ETIMEOUT  ? "States.Timeout"
+                            : rec->call.code == TT_ETOOLARGE ? TOO_LARGE
+                            : is_function(rec)               ? "Lambda.SdkClientException"
                                                               : "States.Http.Socket";
-        return fail(plan, error, plan->call.message);
+        return fail(rec, error, rec->call.message);
     }
-    if (is_function(plan)) {
-        return function_status(doc, &plan->function, plan->call.result);
+    if (is_function(rec)) {
+        return function_status(doc, &rec->function, rec->call.result);
     }
     if (code < 400) {
         return TT_JSON_BUILD(doc, "{phase: %, output: %}", TT_IN("Succeeded"),
-                             TT_IN(plan->call.result));
+                             TT_IN(rec->call.result));
     }
     tt_buf_init(&body, TT_EFFECT_RESULT_SIZE_MAX);
-    tt_json_write(&body, yyjson_obj_get(plan->call.result, "ResponseBody"));
+    tt_json_write(&body, yyjson_obj_get(rec->call.result, "ResponseBody"));
     const char *error = tt_arena_printf(arena, "States.Http.StatusCode.%lld", (long long)code);
-    return fail(plan, error != NULL ? error : "States.Http.Socket",
+    return fail(rec, error != NULL ? error : "States.Http.Socket",
                 tt_utf8_head(tt_buf_view(&body), CAUSE_SIZE_MAX));
 }
 
 /* Removes the effect and the finalizer once the Task has its result or is being deleted. */
-static int let_go(struct http_plan *plan, struct tt_err *err)
+static int finalize(struct http_pass *rec, struct tt_err *err)
 {
     bool is_removed;
-    tt_object_remove_finalizer(&plan->object, TT_STR(FINALIZER), &is_removed);
-    int r = tt_effect_forget(plan->pass, &plan->view, CALL, err);
+    tt_object_remove_finalizer(&rec->object, TT_STR(FINALIZER), &is_removed);
+    int r = tt_effect_remove(rec->pass, &rec->view, CALL, err);
     if (r != TT_OK || !is_removed) {
         return r;
     }
-    return tt_view_is_deleting(&plan->view)
-               ? tt_pass_update(plan->pass, &plan->view, &plan->object, TT_PART_MAIN, err)
-               : tt_pass_replace(plan->pass, &plan->view, &plan->object, err);
+    return tt_view_is_deleting(&rec->view)
+               ? tt_pass_update(rec->pass, &rec->view, &rec->object, TT_PART_MAIN, err)
+               : tt_pass_replace(rec->pass, &rec->view, &rec->object, err);
 }
 
-static int plan_task(struct http_plan *plan, struct tt_err *err)
+static int sync_task(struct http_pass *rec, struct tt_err *err)
 {
-    struct tt_str phase = tt_view_str(&plan->view, "status.phase");
-    if (tt_view_is_deleting(&plan->view)) {
-        return let_go(plan, err);
+    struct tt_str phase = tt_view_str(&rec->view, "status.phase");
+    if (tt_view_is_deleting(&rec->view)) {
+        return finalize(rec, err);
     }
-    if (plan->call.state == TT_EFFECT_OPEN) {
+    if (rec->call.state == TT_EFFECT_OPEN) {
         return TT_OK; /* its completion enqueues this key */
     }
-    if (plan->call.state == TT_EFFECT_NONE) {
-        return phase.len == 0 ? take(plan, err) : TT_OK;
+    if (rec->call.state == TT_EFFECT_NONE) {
+        return phase.len == 0 ? claim(rec, err) : TT_OK;
     }
     if (!tt_str_eq_c(phase, "Running")) {
-        return let_go(plan, err); /* completed through its task token meanwhile */
+        return finalize(rec, err); /* completed through its task token meanwhile */
     }
-    yyjson_mut_val *status = status_of(plan);
-    return status != NULL && tt_json_set(plan->object.doc, plan->object.root, "status", status)
-               ? let_go(plan, err)
+    yyjson_mut_val *status = status_of(rec);
+    return status != NULL && tt_json_set(rec->object.doc, rec->object.root, "status", status)
+               ? finalize(rec, err)
                : TT_TOO_LARGE(err, "the task status");
 }
 
 static int reconcile_http(struct tt_controller *self, struct tt_pass *pass,
                           const struct tt_view *view, struct tt_err *err)
 {
-    struct http_plan plan = {.pass = pass, .view = *view};
+    struct http_pass rec = {.pass = pass, .view = *view};
     (void)self; /* its index only selects the Tasks to enqueue */
-    plan.function = function_task_of(&plan.view);
-    if (!is_function(&plan) && !tt_str_eq_c(tt_view_str(&plan.view, "spec.resource"), RESOURCE)) {
+    rec.function = function_task_of(&rec.view);
+    if (!is_function(&rec) && !tt_str_eq_c(tt_view_str(&rec.view, "spec.resource"), RESOURCE)) {
         return TT_OK;
     }
-    int r = tt_pass_edit(pass, &plan.view, &plan.object, err);
-    r = r == TT_OK ? tt_effect_get(pass, &plan.view, CALL, &plan.call, err) : r;
-    return r == TT_OK ? plan_task(&plan, err) : r;
+    int r = tt_pass_edit(pass, &rec.view, &rec.object, err);
+    r = r == TT_OK ? tt_effect_get(pass, &rec.view, CALL, &rec.call, err) : r;
+    return r == TT_OK ? sync_task(&rec, err) : r;
 }
 
 /* ---- observing ---- */
@@ -244,15 +244,15 @@ static struct http_controller *self_of(struct tt_controller *base)
     return TT_CONTAINER_OF(base, struct http_controller, base);
 }
 
-struct waker {
+struct enqueuer {
     struct tt_observer *observer; /* borrowed */
     struct tt_str ns;
 };
 
-static void wake(void *ctx, struct tt_str task)
+static void enqueue_task(void *ctx, struct tt_str task)
 {
-    const struct waker *waker = ctx;
-    tt_observe_object(waker->observer, waker->ns, task);
+    const struct enqueuer *enqueuer = ctx;
+    tt_observe_object(enqueuer->observer, enqueuer->ns, task);
 }
 
 /* Indexes and enqueues an HTTP or function task. Most Tasks are for other workers, which a text
@@ -262,14 +262,14 @@ static void observe_task(const struct http_controller *self, const struct tt_cha
 {
     const struct tt_item *item = change->item != NULL ? change->item : change->prev;
     struct tt_view task;
-    if (!(tt_observe_mentions(observer, item, "\"" RESOURCE "\"") ||
-          tt_observe_mentions(observer, item, "lambda:")) ||
+    if (!(tt_observe_contains(observer, item, "\"" RESOURCE "\"") ||
+          tt_observe_contains(observer, item, "lambda:")) ||
         !tt_observe_view(observer, item, &task)) {
         return;
     }
-    bool is_idle = change->item != NULL && function_task_of(&task).name.len > 0 &&
+    bool is_unclaimed = change->item != NULL && function_task_of(&task).name.len > 0 &&
                    tt_view_str(&task, "status.phase").len == 0;
-    (is_idle ? tt_index_add : tt_index_remove)(self->idle, task.ref.ns, task.ref.name);
+    (is_unclaimed ? tt_index_add : tt_index_remove)(self->unclaimed, task.ref.ns, task.ref.name);
     if (change->item != NULL) {
         tt_observe_object(observer, task.ref.ns, task.ref.name);
     }
@@ -284,20 +284,20 @@ static void http_observe(struct tt_controller *base, const struct tt_change *cha
     if (tt_str_eq_c(ref->resource, "tasks")) {
         observe_task(self_of(base), change, observer);
     } else if (tt_str_eq_c(ref->resource, "functions") && change->item != NULL) {
-        struct waker waker = {observer, ref->ns};
-        tt_index_each(self_of(base)->idle, ref->ns, wake, &waker);
+        struct enqueuer enqueuer = {observer, ref->ns};
+        tt_index_each(self_of(base)->unclaimed, ref->ns, enqueue_task, &enqueuer);
     }
 }
 
 static void http_reset(struct tt_controller *base)
 {
-    tt_index_free(self_of(base)->idle);
-    self_of(base)->idle = tt_index_new("unclaimed function tasks", IDLE_MAX);
+    tt_index_free(self_of(base)->unclaimed);
+    self_of(base)->unclaimed = tt_index_new("unclaimed function tasks", UNCLAIMED_MAX);
 }
 
 static void http_free(struct tt_controller *base)
 {
-    tt_index_free(self_of(base)->idle);
+    tt_index_free(self_of(base)->unclaimed);
     tt_free(self_of(base));
 }
 

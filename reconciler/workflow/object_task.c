@@ -13,26 +13,26 @@
 #include "model/object/ready.h"
 #include "reconciler/workflow/step.h"
 
-enum { LOOK_AGAIN_MS = 500 };
+enum { POLL_MS = 500 };
 
-static const struct tt_kind *kind_of(const struct play *play, yyjson_mut_val *task)
+static const struct tt_kind *kind_of(const struct execution_step *step, yyjson_mut_val *task)
 {
-    return tt_kinds_kind(play->pass->kinds, tt_json_mut_get_str(task, "apiVersion"),
+    return tt_kinds_kind(step->pass->kinds, tt_json_mut_get_str(task, "apiVersion"),
                          tt_json_mut_get_str(task, "of"));
 }
 
-struct tt_object_ref object_task_ref(const struct play *play, yyjson_mut_val *task)
+struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_mut_val *task)
 {
-    const struct tt_kind *kind = kind_of(play, task);
+    const struct tt_kind *kind = kind_of(step, task);
     return (struct tt_object_ref){.group = kind != NULL ? kind->group : TT_STR("none"),
                                   .resource = kind != NULL ? kind->plural : TT_STR("none"),
-                                  .ns = play->view.ref.ns,
+                                  .ns = step->view.ref.ns,
                                   .name = tt_json_mut_get_str(task, "name")};
 }
 
-yyjson_mut_val *object_task_remember(const struct play *play, const struct tt_asl_task *task)
+yyjson_mut_val *object_task_record(const struct execution_step *step, const struct tt_asl_task *task)
 {
-    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_doc *doc = step->object.doc;
     struct tt_str what = tt_str_skip(task->resource, sizeof "object:" - 1);
     bool is_sync = tt_str_ends(what, TT_STR(".sync"));
     return TT_JSON_BUILD(doc,
@@ -48,107 +48,107 @@ yyjson_mut_val *object_task_remember(const struct play *play, const struct tt_as
 
 /* ---- executing ---- */
 
-static int create(const struct play *play, const struct tt_kind *kind, yyjson_mut_val *wish,
+static int create(const struct execution_step *step, const struct tt_kind *kind, yyjson_mut_val *desired,
                   struct tt_err *err)
 {
-    yyjson_mut_doc *doc = tt_json_new(play->pass->arena);
-    yyjson_mut_val *root = doc != NULL ? tt_json_copy(doc, wish) : NULL;
+    yyjson_mut_doc *doc = tt_json_new(step->pass->arena);
+    yyjson_mut_val *root = doc != NULL ? tt_json_copy(doc, desired) : NULL;
     if (root == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     }
     yyjson_mut_doc_set_root(doc, root);
-    return tt_pass_create(play->pass, kind, play->view.ref.ns, doc, err);
+    return tt_pass_create(step->pass, kind, step->view.ref.ns, doc, err);
 }
 
-static int change(const struct play *play, const struct tt_view *view, yyjson_mut_val *wish,
+static int update(const struct execution_step *step, const struct tt_view *view, yyjson_mut_val *desired,
                   struct tt_err *err)
 {
     struct tt_object object;
     struct tt_issues issues;
     TT_AUTO_BUF struct tt_buf patch;
     tt_buf_init(&patch, TT_OBJECT_SIZE_MAX);
-    tt_json_mut_write(&patch, wish);
-    tt_issues_init(&issues, play->pass->arena);
-    int r = tt_pass_edit(play->pass, view, &object, err);
+    tt_json_mut_write(&patch, desired);
+    tt_issues_init(&issues, step->pass->arena);
+    int r = tt_pass_edit(step->pass, view, &object, err);
     r = r == TT_OK ? tt_object_patch(&object, TT_PATCH_MERGE_JSON, tt_buf_view(&patch),
                                      TT_FIELDS_STRICT, &issues, err)
                    : r;
-    return r == TT_OK ? tt_pass_change(play->pass, view, &object, err) : r;
+    return r == TT_OK ? tt_pass_update_admitted(step->pass, view, &object, err) : r;
 }
 
-static int act(const struct play *play, yyjson_mut_val *task, struct tt_err *err)
+static int execute(const struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
-    const struct tt_object_ref ref = object_task_ref(play, task);
-    const struct tt_kind *kind = kind_of(play, task);
-    yyjson_mut_val *wish = tt_json_member(task, TT_STR("make"));
+    const struct tt_object_ref ref = object_task_ref(step, task);
+    const struct tt_kind *kind = kind_of(step, task);
+    yyjson_mut_val *desired = tt_json_member(task, TT_STR("make"));
     struct tt_view view;
     if (kind == NULL || ref.name.len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "the kind is unknown or metadata.name is missing");
     }
     if (tt_str_eq_c(ref.group, WORKFLOW_GROUP) && tt_str_eq_c(ref.resource, "executions") &&
-        tt_str_eq(ref.name, play->view.ref.name)) { /* this pass already writes it */
+        tt_str_eq(ref.name, step->view.ref.name)) { /* this pass already writes it */
         return TT_FAIL(err, TT_EBADREQUEST, "an execution cannot modify or delete itself");
     }
-    (void)tt_json_remove_path(wish, "metadata.namespace"); /* always the execution's namespace */
-    int r = tt_pass_get(play->pass, &ref, &view, err);
+    (void)tt_json_remove_path(desired, "metadata.namespace"); /* always the execution's namespace */
+    int r = tt_pass_get(step->pass, &ref, &view, err);
     if (r != TT_OK) {
         return r;
     }
     if (tt_str_eq_c(tt_json_mut_get_str(task, "do"), "delete")) {
-        r = view.item != NULL ? tt_pass_check_delete(play->pass, &ref, err) : TT_OK;
-        return r == TT_OK && view.item != NULL ? tt_pass_delete(play->pass, &view, -1, err) : r;
+        r = view.item != NULL ? tt_pass_check_delete(step->pass, &ref, err) : TT_OK;
+        return r == TT_OK && view.item != NULL ? tt_pass_delete(step->pass, &view, -1, err) : r;
     }
     if (view.item != NULL && tt_str_eq_c(tt_json_mut_get_str(task, "do"), "create")) {
         return TT_FAIL(err, TT_EEXISTS, "%.*s \"%.*s\" already exists", TT_STR_ARG(ref.resource),
                        TT_STR_ARG(ref.name));
     }
-    return view.item == NULL ? create(play, kind, wish, err) : change(play, &view, wish, err);
+    return view.item == NULL ? create(step, kind, desired, err) : update(step, &view, desired, err);
 }
 
 /* The next pass reads the outcome. */
-int object_task_do(struct play *play, yyjson_mut_val *task, struct tt_err *err)
+int object_task_execute(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
     struct tt_err why;
     tt_err_init(&why);
-    int r = act(play, task, &why);
+    int r = execute(step, task, &why);
     if (r == TT_EBUSY) {
         *err = why;
         return r;
     }
-    bool is_good = r == TT_OK || tt_json_put_str(play->object.doc, task, TT_STR("failed"),
+    bool ok = r == TT_OK || tt_json_put_str(step->object.doc, task, TT_STR("failed"),
                                                  tt_str_c(tt_err_cause(&why)));
     (void)tt_json_remove(task, TT_STR("make")); /* known to exist */
-    play->is_unfinished = true;
-    return is_good ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "record the execution's tasks: memory limit exceeded");
+    step->is_unfinished = true;
+    return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "record the execution's tasks: memory limit exceeded");
 }
 
 /* ---- results ---- */
 
-static bool wait(const struct play *play)
+static bool poll_later(const struct execution_step *step)
 {
-    uint64_t soon = play->pass->requeue_after_ms;
-    play->pass->requeue_after_ms = soon == 0 || soon > LOOK_AGAIN_MS ? LOOK_AGAIN_MS : soon;
+    uint64_t soon = step->pass->requeue_after_ms;
+    step->pass->requeue_after_ms = soon == 0 || soon > POLL_MS ? POLL_MS : soon;
     return false;
 }
 
 /* Reports whether the object is ready or has failed. Sets *ret_failure only if it has failed. */
-static bool is_settled(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+static bool is_settled(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                        struct tt_str *ret_failure)
 {
     char missing[TT_MISSING_SIZE];
-    const struct tt_kind *kind = kind_of(play, task);
+    const struct tt_kind *kind = kind_of(step, task);
     if (kind == NULL || tt_object_is_ready(kind->group, kind->kind, view->root, missing)) {
         return kind != NULL;
     }
     if (!tt_object_has_failed(kind->group, kind->kind, view->root)) {
         return false;
     }
-    const char *text = tt_arena_strndup(play->pass->arena, missing, strlen(missing));
+    const char *text = tt_arena_strndup(step->pass->arena, missing, strlen(missing));
     *ret_failure = text != NULL ? tt_str_c(text) : TT_STR("the object has failed");
     return true;
 }
 
-bool object_task_hear(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                       struct tt_asl_signal *signal)
 {
     struct tt_str failed = tt_json_mut_get_str(task, "failed");
@@ -158,8 +158,8 @@ bool object_task_hear(const struct play *play, yyjson_mut_val *task, const struc
         failed = TT_STR("the object was deleted before the task finished");
     }
     if (failed.len == 0 && is_sync &&
-        (is_delete ? view->item != NULL : !is_settled(play, task, view, &failed))) {
-        return wait(play);
+        (is_delete ? view->item != NULL : !is_settled(step, task, view, &failed))) {
+        return poll_later(step);
     }
     if (failed.len > 0) {
         signal->kind = TT_ASL_TASK_FAILED;
@@ -168,6 +168,6 @@ bool object_task_hear(const struct play *play, yyjson_mut_val *task, const struc
         return true;
     }
     signal->kind = TT_ASL_TASK_SUCCEEDED;
-    signal->output = is_delete || view->root == NULL ? TT_STR("{}") : play_json(play, view->root);
+    signal->output = is_delete || view->root == NULL ? TT_STR("{}") : step_json(step, view->root);
     return true;
 }

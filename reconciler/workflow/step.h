@@ -14,10 +14,10 @@
 #define WORKFLOW_API   "workflow.tutti.dev/v1"
 #define WORKFLOW_GROUP "workflow.tutti.dev"
 
-struct play {
+struct execution_step {
     struct tt_pass *pass;           /* borrowed */
     struct tt_view view;            /* the Execution */
-    const struct tt_index *inner;   /* borrowed; for step_may_start_child */
+    const struct tt_index *nested;   /* borrowed; for step_may_start_child */
     struct tt_object object;        /* mutable copy */
     struct tt_asl_machine *machine; /* owned; NULL: not needed yet */
     struct tt_asl_limits limits;
@@ -32,64 +32,64 @@ struct play {
 };
 
 /* Advances the execution by one signal. Ignores a signal that the execution no longer waits for. */
-int play_step(struct play *play, const struct tt_asl_signal *signal,
+int step_advance(struct execution_step *step, const struct tt_asl_signal *signal,
               struct tt_err *err) TT_MUST_USE;
 
 /* Reports whether an Execution needs no pass before its wake time (see the journal). *ret_wake_ms
  * is that Unix time, or 0 if there is none. */
-bool play_rests(const struct tt_view *view, uint64_t *ret_wake_ms);
+bool step_is_idle(const struct tt_view *view, uint64_t *ret_wake_ms);
 /* Reports whether the execution may start another child execution. */
-bool play_may_start(const struct play *play);
+bool step_may_start_child(const struct execution_step *step);
 /* Returns the name of the root execution, which is its own if it is not nested. */
-struct tt_str play_outermost(const struct tt_view *view);
+struct tt_str step_root_name(const struct tt_view *view);
 /* Deletes an expired Execution with all its rows, or marks it for deletion if it has other
  * finalizers. Uses only pass, view and object. */
-int play_expire(struct play *play, struct tt_err *err) TT_MUST_USE;
+int step_expire(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
 /* Returns a string field of an object, or TT_STR_NONE if it is empty. */
-struct tt_str play_text(const struct tt_view *view, const char *field);
+struct tt_str step_text(const struct tt_view *view, const char *field);
 /* Records the tasks that the last step scheduled and marks those that it cancelled. */
-int tasks_take_in(struct play *play, struct tt_err *err) TT_MUST_USE;
+int tasks_update(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Reads the tasks' backing objects and takes one step per new event. */
-int tasks_hear(struct play *play, struct tt_err *err) TT_MUST_USE;
+int tasks_poll(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Creates and deletes backing objects, as many as fit in the pass. */
-int tasks_settle(struct play *play, struct tt_err *err) TT_MUST_USE;
+int tasks_sync(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 
 /* Builds the record of a new task, with its object's spec in `make`. Returns NULL if the arena is
  * full. */
-yyjson_mut_val *doer_remember(const struct play *play, const struct tt_asl_task *task);
+yyjson_mut_val *executor_record(const struct execution_step *step, const struct tt_asl_task *task);
 /* Serializes a value in the pass's arena. NULL yields "null". */
-struct tt_str play_json(const struct play *play, yyjson_val *val);
+struct tt_str step_json(const struct execution_step *step, yyjson_val *val);
 /* Object tasks (object_task.c), which act on API objects directly and have no backing object. */
-bool doer_is_ourselves(yyjson_mut_val *task);
-yyjson_mut_val *object_task_remember(const struct play *play, const struct tt_asl_task *task);
-struct tt_object_ref object_task_ref(const struct play *play, yyjson_mut_val *task);
-int object_task_do(struct play *play, yyjson_mut_val *task, struct tt_err *err) TT_MUST_USE;
-bool object_task_hear(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+bool executor_is_builtin(yyjson_mut_val *task);
+yyjson_mut_val *object_task_record(const struct execution_step *step, const struct tt_asl_task *task);
+struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_mut_val *task);
+int object_task_execute(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err) TT_MUST_USE;
+bool object_task_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                       struct tt_asl_signal *signal);
 /* Implements tt_asl_run.has_resource: returns false for the ARN of an activity that does not exist.
  * `step` is a struct execution_step. */
-bool doer_has_activity(void *play, struct tt_str resource);
+bool executor_has_activity(void *step, struct tt_str resource);
 /* Return the kind and the reference of a task's backing object. */
-const char *doer_kind(yyjson_mut_val *task);
-struct tt_object_ref doer_ref(const struct play *play, yyjson_mut_val *task);
+const char *executor_kind(yyjson_mut_val *task);
+struct tt_object_ref executor_ref(const struct execution_step *step, yyjson_mut_val *task);
 /* Fills `signal` with the task's next unprocessed event, or returns false if there is none.
  * view->item is NULL if the object does not exist. */
-bool doer_hear(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+bool executor_poll(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                struct tt_asl_signal *signal);
 /* Cancels a task: deletes its backing object, or stops a synchronous child execution. */
-int doer_dismiss(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+int executor_cancel(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                  struct tt_err *err) TT_MUST_USE;
 /* Returns the number of history rows. */
-size_t history_count(const struct play *play);
+size_t history_count(const struct execution_step *step);
 /* Computes history_size from the rows, for an execution that has not stored it. */
-int history_measure(struct play *play, struct tt_err *err) TT_MUST_USE;
+int history_measure(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Adds this pass's events to history_size and removes the oldest rows beyond the limit. Call it
  * once per pass, before history_size is written. */
-int history_trim(struct play *play, struct tt_err *err) TT_MUST_USE;
+int history_trim(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Writes this pass's events if they fit. Call it after all other writes. */
-int history_write(struct play *play, struct tt_err *err) TT_MUST_USE;
+int history_write(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
 /* Removes a batch of history rows. Sets *ret_is_done if none remain. */
-int history_remove(struct play *play, bool *ret_is_gone, struct tt_err *err) TT_MUST_USE;
+int history_remove(struct execution_step *step, bool *ret_is_done, struct tt_err *err) TT_MUST_USE;
 
 #endif

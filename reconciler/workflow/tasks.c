@@ -18,7 +18,7 @@
 
 enum {
     STEPS_MAX = 32,           /* task results per pass */
-    MAKE_SIZE_MAX = 128 << 10 /* pass size beyond which no object is created */
+    CREATE_SIZE_MAX = 128 << 10 /* pass size beyond which no object is created */
 };
 
 static bool has(yyjson_mut_val *task, const char *member)
@@ -26,11 +26,11 @@ static bool has(yyjson_mut_val *task, const char *member)
     return yyjson_mut_obj_get(task, member) != NULL;
 }
 
-static yyjson_mut_val *find(const struct play *play, uint64_t number)
+static yyjson_mut_val *find(const struct execution_step *step, uint64_t number)
 {
     size_t i, count;
     yyjson_mut_val *task;
-    yyjson_mut_arr_foreach(play->tasks, i, count, task)
+    yyjson_mut_arr_foreach(step->tasks, i, count, task)
     {
         if ((uint64_t)tt_json_mut_get_i64(task, "number", 0) == number) {
             return task;
@@ -39,30 +39,30 @@ static yyjson_mut_val *find(const struct play *play, uint64_t number)
     return NULL;
 }
 
-static bool mark(const struct play *play, yyjson_mut_val *task, const char *member)
+static bool mark(const struct execution_step *step, yyjson_mut_val *task, const char *member)
 {
-    yyjson_mut_doc *doc = play->object.doc;
+    yyjson_mut_doc *doc = step->object.doc;
     return task == NULL || tt_json_put(doc, task, tt_str_c(member), yyjson_mut_true(doc));
 }
 
-int tasks_take_in(struct play *play, struct tt_err *err)
+int tasks_update(struct execution_step *step, struct tt_err *err)
 {
-    const struct tt_asl_outcome *now = &play->now;
+    const struct tt_asl_outcome *now = &step->now;
     size_t i, count;
     yyjson_mut_val *task;
     for (i = 0; i < now->task_count; i++) {
-        if (!yyjson_mut_arr_append(play->tasks, doer_remember(play, &now->tasks[i]))) {
+        if (!yyjson_mut_arr_append(step->tasks, executor_record(step, &now->tasks[i]))) {
             return TT_TOO_LARGE(err, "the task list");
         }
     }
     for (i = 0; i < now->cancelled_count; i++) {
-        if (!mark(play, find(play, now->cancelled[i]), "drop")) {
+        if (!mark(step, find(step, now->cancelled[i]), "drop")) {
             return TT_TOO_LARGE(err, "the task list");
         }
     }
-    yyjson_mut_arr_foreach(play->tasks, i, count, task)
+    yyjson_mut_arr_foreach(step->tasks, i, count, task)
     {
-        if (now->status != TT_ASL_RUNNING && !mark(play, task, "drop")) {
+        if (now->status != TT_ASL_RUNNING && !mark(step, task, "drop")) {
             return TT_TOO_LARGE(err, "the task list");
         }
     }
@@ -71,7 +71,7 @@ int tasks_take_in(struct play *play, struct tt_err *err)
 
 /* ---- task events ---- */
 
-struct tt_str play_text(const struct tt_view *view, const char *field)
+struct tt_str step_text(const struct tt_view *view, const char *field)
 {
     struct tt_str text = tt_view_str(view, field);
     return text.len > 0 ? text : TT_STR_NONE;
@@ -84,41 +84,41 @@ static bool is_end(const struct tt_asl_signal *signal)
 
 /* Reads a task's next event and marks the task for removal if the event is final. Returns false if
  * there is none. */
-static bool news_of(const struct play *play, yyjson_mut_val *task, const struct tt_view *view,
+static bool next_signal(const struct execution_step *step, yyjson_mut_val *task, const struct tt_view *view,
                     struct tt_asl_signal *ret)
 {
-    bool is_news = doer_hear(play, task, view, ret);
-    return is_news && (!is_end(ret) || mark(play, task, "drop"));
+    bool has_signal = executor_poll(step, task, view, ret);
+    return has_signal && (!is_end(ret) || mark(step, task, "drop"));
 }
 
-int tasks_hear(struct play *play, struct tt_err *err)
+int tasks_poll(struct execution_step *step, struct tt_err *err)
 {
-    size_t count = yyjson_mut_arr_size(play->tasks); /* tasks added by these steps have no events yet */
-    yyjson_mut_val *task = yyjson_mut_arr_get_first(play->tasks);
+    size_t count = yyjson_mut_arr_size(step->tasks); /* tasks added by these steps have no events yet */
+    yyjson_mut_val *task = yyjson_mut_arr_get_first(step->tasks);
     size_t steps = 0;
-    for (size_t i = 0; i < count && play->now.status == TT_ASL_RUNNING; i++, task = task->next) {
+    for (size_t i = 0; i < count && step->now.status == TT_ASL_RUNNING; i++, task = task->next) {
         struct tt_asl_signal signal = {.task = (uint64_t)tt_json_mut_get_i64(task, "number", 0)};
-        const struct tt_object_ref ref = doer_ref(play, task);
+        const struct tt_object_ref ref = executor_ref(step, task);
         struct tt_view view;
         if (has(task, "make") || has(task, "drop")) {
             continue;
         }
-        int r = tt_pass_get(play->pass, &ref, &view, err);
-        if (r != TT_OK || !news_of(play, task, &view, &signal)) {
+        int r = tt_pass_get(step->pass, &ref, &view, err);
+        if (r != TT_OK || !next_signal(step, task, &view, &signal)) {
             if (r != TT_OK) {
                 return r;
             }
             continue;
         }
         do { /* a fast worker may have started and finished */
-            r = play_step(play, &signal, err);
-        } while (r == TT_OK && !is_end(&signal) && play->now.status == TT_ASL_RUNNING &&
-                 news_of(play, task, &view, &signal));
+            r = step_advance(step, &signal, err);
+        } while (r == TT_OK && !is_end(&signal) && step->now.status == TT_ASL_RUNNING &&
+                 next_signal(step, task, &view, &signal));
         if (r != TT_OK) {
             return r;
         }
         if (++steps == STEPS_MAX) {
-            play->is_unfinished = true;
+            step->is_unfinished = true;
             break;
         }
     }
@@ -128,48 +128,48 @@ int tasks_hear(struct play *play, struct tt_err *err)
 /* ---- objects ---- */
 
 /* Records the uid of the created object. An empty uid means that the object is not this task's. */
-static int note_made(struct play *play, yyjson_mut_val *task, struct tt_str uid, struct tt_err *err)
+static int record_created(struct execution_step *step, yyjson_mut_val *task, struct tt_str uid, struct tt_err *err)
 {
     (void)tt_json_remove(task, TT_STR("make")); /* known to exist */
-    play->is_unfinished |= uid.len == 0;        /* no change will enqueue the execution */
-    return tt_json_put_str(play->object.doc, task, TT_STR("uid"),
+    step->is_unfinished |= uid.len == 0;        /* no change will enqueue the execution */
+    return tt_json_put_str(step->object.doc, task, TT_STR("uid"),
                            uid.len > 0 ? uid : TT_STR("another's"))
                ? TT_OK
                : TT_TOO_LARGE(err, "the task list");
 }
 
 /* Returns the record member that explains why a child execution cannot start, or NULL if it can. */
-static const char *why_not_started(struct play *play, yyjson_mut_val *task)
+static const char *why_not_started(struct execution_step *step, yyjson_mut_val *task)
 {
     struct tt_str name = tt_json_mut_get_str(task, "make.stateMachine");
     const struct tt_object_ref ref =
-        tt_workflow_machine(play->pass->arena, play->view.ref.ns, name, 0);
+        tt_workflow_machine(step->pass->arena, step->view.ref.ns, name, 0);
     struct tt_view machine;
-    if (!play_may_start(play)) {
+    if (!step_may_start_child(step)) {
         return "refused";
     }
-    return tt_pass_get(play->pass, &ref, &machine, NULL) == TT_OK && machine.item == NULL
+    return tt_pass_get(step->pass, &ref, &machine, NULL) == TT_OK && machine.item == NULL
                ? "machineMissing"
                : NULL;
 }
 
-static int make_object(struct play *play, yyjson_mut_val *task, struct tt_err *err)
+static int create_object(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
-    struct tt_pass *pass = play->pass;
-    const struct tt_object_ref ref = doer_ref(play, task);
-    struct tt_view there;
-    int r = tt_pass_get(pass, &ref, &there, err);
-    if (r != TT_OK || there.item != NULL) {
-        return r != TT_OK ? r : note_made(play, task, TT_STR(""), err);
+    struct tt_pass *pass = step->pass;
+    const struct tt_object_ref ref = executor_ref(step, task);
+    struct tt_view existing;
+    int r = tt_pass_get(pass, &ref, &existing, err);
+    if (r != TT_OK || existing.item != NULL) {
+        return r != TT_OK ? r : record_created(step, task, TT_STR(""), err);
     }
-    const char *refusal =
-        tt_str_eq_c(ref.resource, "executions") ? why_not_started(play, task) : NULL;
-    if (refusal != NULL) {
-        return mark(play, task, refusal) ? note_made(play, task, TT_STR(""), err)
+    const char *obstacle =
+        tt_str_eq_c(ref.resource, "executions") ? why_not_started(step, task) : NULL;
+    if (obstacle != NULL) {
+        return mark(step, task, obstacle) ? record_created(step, task, TT_STR(""), err)
                                          : TT_TOO_LARGE(err, "the task list");
     }
     const struct tt_kind *kind =
-        tt_kinds_kind(pass->kinds, TT_STR(WORKFLOW_API), tt_str_c(doer_kind(task)));
+        tt_kinds_kind(pass->kinds, TT_STR(WORKFLOW_API), tt_str_c(executor_kind(task)));
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
     if (doc == NULL) {
         return TT_TOO_LARGE(err, "the task list");
@@ -177,7 +177,7 @@ static int make_object(struct play *play, yyjson_mut_val *task, struct tt_err *e
     yyjson_mut_val *spec = tt_json_copy(doc, tt_json_member(task, TT_STR("make")));
     yyjson_mut_val *owner = TT_JSON_BUILD(
         doc, "{apiVersion: %, kind: %, name: %, uid: %, controller: true}", TT_IN(WORKFLOW_API),
-        TT_IN("Execution"), TT_IN(play->view.ref.name), TT_IN(tt_view_uid(&play->view)));
+        TT_IN("Execution"), TT_IN(step->view.ref.name), TT_IN(tt_view_uid(&step->view)));
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: {name: %, ownerReferences: [%]}, spec: %}",
                       TT_IN(tt_json_mut_get_str(task, "name")), TT_IN(owner), TT_IN(spec));
@@ -186,62 +186,62 @@ static int make_object(struct play *play, yyjson_mut_val *task, struct tt_err *e
         return TT_TOO_LARGE(err, "the task list");
     }
     yyjson_mut_doc_set_root(doc, root);
-    r = tt_pass_create(pass, kind, play->view.ref.ns, doc, err);
-    return r == TT_OK ? note_made(play, task, tt_json_mut_get_str(root, "metadata.uid"), err) : r;
+    r = tt_pass_create(pass, kind, step->view.ref.ns, doc, err);
+    return r == TT_OK ? record_created(step, task, tt_json_mut_get_str(root, "metadata.uid"), err) : r;
 }
 
-static int remove_object(struct play *play, yyjson_mut_val *task, struct tt_err *err)
+static int remove_object(struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
 {
-    const struct tt_object_ref ref = doer_ref(play, task);
+    const struct tt_object_ref ref = executor_ref(step, task);
     struct tt_view view;
-    int r = tt_pass_get(play->pass, &ref, &view, err);
-    return r == TT_OK && view.item != NULL ? doer_dismiss(play, task, &view, err) : r;
+    int r = tt_pass_get(step->pass, &ref, &view, err);
+    return r == TT_OK && view.item != NULL ? executor_cancel(step, task, &view, err) : r;
 }
 
 /* Reports whether this pass already writes the task's object, which several tasks may share. */
-static bool is_written(const struct play *play, yyjson_mut_val *task)
+static bool is_written(const struct execution_step *step, yyjson_mut_val *task)
 {
-    const struct tt_pass *pass = play->pass;
-    const struct tt_object_ref ref = doer_ref(play, task);
+    const struct tt_pass *pass = step->pass;
+    const struct tt_object_ref ref = executor_ref(step, task);
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     if (ref.name.len == 0 || tt_key_object(&key, &ref, NULL) != TT_OK) {
         return false;
     }
     bool found = tt_pass_has_written(pass, tt_buf_view(&key));
-    for (size_t i = 0; i < pass->also_count && !found; i++) {
-        found = tt_str_eq(pass->also[i].key, tt_buf_view(&key));
+    for (size_t i = 0; i < pass->side_write_count && !found; i++) {
+        found = tt_str_eq(pass->side_writes[i].key, tt_buf_view(&key));
     }
     return found;
 }
 
-int tasks_settle(struct play *play, struct tt_err *err)
+int tasks_sync(struct execution_step *step, struct tt_err *err)
 {
-    struct tt_pass *pass = play->pass;
-    yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(play->tasks);
+    struct tt_pass *pass = step->pass;
+    yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(step->tasks);
     for (yyjson_mut_val *task; (task = yyjson_mut_arr_iter_next(&it)) != NULL;) {
-        bool is_dropped = has(task, "drop"), is_made = !has(task, "make");
+        bool is_dropped = has(task, "drop"), is_created = !has(task, "make");
         int r = TT_OK;
-        if (!is_dropped && is_made) {
+        if (!is_dropped && is_created) {
             continue;
         }
-        bool has_room = pass->write_count < TT_PASS_WRITES_MAX / 2 &&
-                        pass->write_size < MAKE_SIZE_MAX && !is_written(play, task);
-        if (!has_room && (is_made || !is_dropped)) {
-            play->is_unfinished = true;
+        bool fits = pass->write_count < TT_PASS_WRITES_MAX / 2 &&
+                        pass->write_size < CREATE_SIZE_MAX && !is_written(step, task);
+        if (!fits && (is_created || !is_dropped)) {
+            step->is_unfinished = true;
             continue;
         }
-        if (!is_dropped && doer_is_ourselves(task)) {
-            r = object_task_do(play, task, err);
+        if (!is_dropped && executor_is_builtin(task)) {
+            r = object_task_execute(step, task, err);
         } else if (!is_dropped) {
-            r = make_object(play, task, err);
-        } else if (is_made) {
-            r = remove_object(play, task, err);
+            r = create_object(step, task, err);
+        } else if (is_created) {
+            r = remove_object(step, task, err);
         }
         if (r != TT_OK) {
             return r;
         }
-        play->has_stepped = true;
+        step->has_stepped = true;
         if (is_dropped) {
             tt_json_remove_item(&it);
         }

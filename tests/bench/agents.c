@@ -110,7 +110,7 @@ static void write_running(const struct pod *pod, struct tt_buf *body)
                                               .image_ref = pod->containers[i].image};
     }
     const struct status_input input = {.pod = pod,
-                                       .seen = {.sandboxes = &sandbox,
+                                       .observed = {.sandboxes = &sandbox,
                                                 .sandbox_count = 1,
                                                 .containers = containers,
                                                 .container_count = pod->container_count},

@@ -100,7 +100,7 @@ static void parse_only(struct bench *b)
     yyjson_mut_doc *doc = NULL;
     struct tt_err err;
     tt_err_init(&err);
-    must(tt_json_parse(b->arena, b->config_map, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &err), &err);
+    must(tt_json_parse(b->arena, b->config_map, TT_JSON_DUPLICATES_REJECT, NULL, &doc, &err), &err);
 }
 
 static void read_stored(struct bench *b)

@@ -138,7 +138,7 @@ void load_report(const struct load *load)
     report_seconds(&w, load);
     tt_json_double(&w, "gap_ms_max", ms(load->gap_ns_max));
     tt_json_double(&w, "client_cpu_us", load->cpu_s * 1e6 / units);
-    tt_json_u64(&w, "answer_bytes", load->answer_bytes);
+    tt_json_u64(&w, "answer_bytes", load->response_bytes);
     if (options->mode->is_watch) {
         tt_json_u64(&w, "watchers", options->watchers);
         tt_json_u64(&w, "events", load->events);
@@ -185,7 +185,7 @@ struct option_def {
     void *target;
 };
 
-static int take_option(const struct option_def *def, char *value, struct load_options *options,
+static int parse_option(const struct option_def *def, char *value, struct load_options *options,
                        struct tt_err *err)
 {
     uint64_t number;
@@ -289,7 +289,7 @@ static int parse_options(int argc, char **argv, struct load_options *options, st
         if (c != 0) {
             return TT_FAIL(err, TT_EBADREQUEST, "invalid option: see the usage in tests/bench/load.c");
         }
-        int r = take_option(&defs[index], optarg, options, err);
+        int r = parse_option(&defs[index], optarg, options, err);
         if (r < 0) {
             return r;
         }
@@ -300,7 +300,7 @@ static int parse_options(int argc, char **argv, struct load_options *options, st
 static void load_fini(struct load *load)
 {
     for (size_t i = 0; i < load->conn_count; i++) {
-        load_conn_lose(&load->conns[i], "the end");
+        load_conn_drop(&load->conns[i], "the end");
         tt_free(load->conns[i].out);
     }
     for (struct load_op *op = load->free_ops; op;) {

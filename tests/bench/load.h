@@ -70,7 +70,7 @@ struct load_op {
     struct tt_buf path;
     int status;         /* HTTP */
     int grpc_status;    /* -1 if not received */
-    size_t answer_size; /* bytes received in DATA frames */
+    size_t response_size; /* bytes received in DATA frames */
     int32_t stream_id;
     char tail[LOAD_MARK_SIZE]; /* watch only: end of the previous chunk */
     size_t tail_size;
@@ -185,7 +185,7 @@ struct load {
     uint64_t events;       /* watch events measured */
     uint64_t watches_lost; /* watches that ended and were reopened */
     uint64_t skipped;      /* open loop: operations that could not start */
-    uint64_t answer_bytes;
+    uint64_t response_bytes;
     uint64_t last_ok_ns;
     uint64_t gap_ns_max; /* longest measured interval without a success */
     char first_error[160];
@@ -197,7 +197,7 @@ struct load {
     uint64_t second_ns;      /* start of the current second */
     uint64_t second_p99_ns[LOAD_SECONDS_MAX]; /* p99 of each completed second */
     size_t second_count;                      /* entries in second_p99_ns */
-    bool window_asked;                        /* end the window after the current second */
+    bool window_end_pending;                        /* end the window after the current second */
     bool input_ended;                         /* EOF on standard input, which ends the run */
 };
 
@@ -206,7 +206,7 @@ void load_report(const struct load *load);
 
 /* load_conn.c */
 int load_conn_open(struct load_conn *conn, struct tt_err *err) TT_MUST_USE;
-void load_conn_lose(struct load_conn *conn, const char *why); /* fails in-flight operations */
+void load_conn_drop(struct load_conn *conn, const char *why); /* fails in-flight operations */
 void load_conn_submit(struct load_conn *conn, struct load_op *op);
 void load_conn_flush(struct load_conn *conn);
 void load_conn_read(struct load_conn *conn);
@@ -215,7 +215,7 @@ nghttp2_session_callbacks *load_callbacks(void);
 
 /* load_engine.c */
 int load_run(struct load *load, struct tt_err *err) TT_MUST_USE;
-void load_op_done(struct load_op *op, bool was_cut);
+void load_op_done(struct load_op *op, bool was_aborted);
 void load_watch_data(struct load_op *op, struct tt_str bytes);
 
 #endif

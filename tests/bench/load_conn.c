@@ -76,7 +76,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     (void)user;
     struct load_op *op = nghttp2_session_get_stream_user_data(session, stream_id);
     if (op) {
-        op->answer_size += size;
+        op->response_size += size;
         if (op->kind == LOAD_WATCH) {
             load_watch_data(op, tt_str((const char *)data, size));
         }
@@ -154,7 +154,7 @@ nghttp2_session_callbacks *load_callbacks(void)
 
 /* Sets a header without copying it and returns 1. Names are literals. Values are literals or belong
  * to the operation or the connection. */
-static size_t put(nghttp2_nv *nv, struct tt_str name, struct tt_str value)
+static size_t put_header(nghttp2_nv *nv, struct tt_str name, struct tt_str value)
 {
     memcpy(&nv->name, &name.ptr, sizeof nv->name);
     memcpy(&nv->value, &value.ptr, sizeof nv->value);
@@ -168,7 +168,7 @@ static size_t put_number(nghttp2_nv *nv, struct tt_str name, struct tt_buf *scra
 {
     tt_buf_reset(scratch);
     tt_buf_u64(scratch, value);
-    (void)put(nv, name, tt_buf_view(scratch));
+    (void)put_header(nv, name, tt_buf_view(scratch));
     nv->flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
     return 1;
 }
@@ -183,26 +183,26 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
     const char *method = op->kind == LOAD_WATCH && !mode->is_grpc ? "GET"
                          : is_create && has_body                  ? "POST"
                                                                   : mode->method;
-    size_t count = put(&nv[0], TT_STR(":method"), tt_str_c(method));
-    count += put(&nv[count], TT_STR(":scheme"), TT_STR("https"));
-    count += put(&nv[count], TT_STR(":path"), tt_buf_view(&op->path));
+    size_t count = put_header(&nv[0], TT_STR(":method"), tt_str_c(method));
+    count += put_header(&nv[count], TT_STR(":scheme"), TT_STR("https"));
+    count += put_header(&nv[count], TT_STR(":path"), tt_buf_view(&op->path));
     const struct load_options *options = &conn->load->options;
-    count += put(&nv[count], TT_STR(":authority"),
+    count += put_header(&nv[count], TT_STR(":authority"),
                  mode->is_signed ? TT_STR("states") : tt_str_c(conn->endpoint));
     if (mode->is_signed) {
-        count += put(&nv[count], TT_STR("x-amz-date"), tt_str_c(options->date));
-        count += put(&nv[count], TT_STR("x-amz-target"), tt_str_c(options->target));
-        count += put(&nv[count], TT_STR("authorization"), tt_str_c(options->authorization));
+        count += put_header(&nv[count], TT_STR("x-amz-date"), tt_str_c(options->date));
+        count += put_header(&nv[count], TT_STR("x-amz-target"), tt_str_c(options->target));
+        count += put_header(&nv[count], TT_STR("authorization"), tt_str_c(options->authorization));
     }
     if (mode->is_grpc) {
-        count += put(&nv[count], TT_STR("content-type"), TT_STR("application/grpc"));
-        count += put(&nv[count], TT_STR("te"), TT_STR("trailers"));
+        count += put_header(&nv[count], TT_STR("content-type"), TT_STR("application/grpc"));
+        count += put_header(&nv[count], TT_STR("te"), TT_STR("trailers"));
     } else {
-        count += put(&nv[count], TT_STR("accept"), TT_STR("application/json"));
-        count += put(&nv[count], TT_STR("user-agent"), TT_STR("tutti-load/1"));
+        count += put_header(&nv[count], TT_STR("accept"), TT_STR("application/json"));
+        count += put_header(&nv[count], TT_STR("user-agent"), TT_STR("tutti-load/1"));
     }
     if (!mode->is_grpc && has_body) {
-        count += put(&nv[count], TT_STR("content-type"), TT_STR("application/json"));
+        count += put_header(&nv[count], TT_STR("content-type"), TT_STR("application/json"));
         count += put_number(&nv[count], TT_STR("content-length"), &conn->load->scratch,
                             load_body_size(op));
     }
@@ -216,7 +216,7 @@ void load_conn_submit(struct load_conn *conn, struct load_op *op)
         nghttp2_submit_request(conn->session, NULL, nv, count, is_write ? &provider : NULL, op);
     conn->is_dirty = true;
     if (op->stream_id < 0) {
-        load_conn_lose(conn, "cannot open another stream");
+        load_conn_drop(conn, "cannot open another stream");
     }
 }
 
@@ -245,10 +245,10 @@ static int dial(const char *endpoint, struct tt_err *err)
         }
         return TT_FAIL_ERRNO(err, saved, "connect to %s", endpoint);
     }
-    struct timeval patience = {.tv_sec = 3};
+    struct timeval timeout = {.tv_sec = 3};
     int one = 1;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience); /* handshake timeout */
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout); /* handshake timeout */
     return fd;
 }
 
@@ -304,7 +304,7 @@ int load_conn_open(struct load_conn *conn, struct tt_err *err)
     return open_session(conn, err);
 }
 
-void load_conn_lose(struct load_conn *conn, const char *why)
+void load_conn_drop(struct load_conn *conn, const char *why)
 {
     struct load *load = conn->load;
     if (conn->fd < 0) {
@@ -328,13 +328,13 @@ void load_conn_lose(struct load_conn *conn, const char *why)
     }
 }
 
-static void want_write(struct load_conn *conn, bool wanted)
+static void want_write(struct load_conn *conn, bool enabled)
 {
-    if (conn->wants_write == wanted) {
+    if (conn->wants_write == enabled) {
         return;
     }
-    conn->wants_write = wanted;
-    struct epoll_event event = {.events = EPOLLIN | (wanted ? EPOLLOUT : 0u), .data.ptr = conn};
+    conn->wants_write = enabled;
+    struct epoll_event event = {.events = EPOLLIN | (enabled ? EPOLLOUT : 0u), .data.ptr = conn};
     (void)epoll_ctl(conn->load->epoll, EPOLL_CTL_MOD, conn->fd, &event); /* cannot fail: fd is registered */
 }
 
@@ -377,7 +377,7 @@ void load_conn_flush(struct load_conn *conn)
             want_write(conn, true);
             return;
         }
-        load_conn_lose(conn, "write failed");
+        load_conn_drop(conn, "write failed");
         return;
     }
     if (conn->fd >= 0) {
@@ -394,14 +394,14 @@ void load_conn_read(struct load_conn *conn)
         if (r <= 0) {
             int error = SSL_get_error(conn->ssl, r);
             if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE) {
-                load_conn_lose(conn, "closed by the server");
+                load_conn_drop(conn, "closed by the server");
             }
             return;
         }
         conn->is_dirty = true;
         ssize_t taken = nghttp2_session_mem_recv(conn->session, bytes, (size_t)r);
         if (taken < 0) {
-            load_conn_lose(conn, nghttp2_strerror((int)taken));
+            load_conn_drop(conn, nghttp2_strerror((int)taken));
             return;
         }
         if (!SSL_has_pending(conn->ssl)) {

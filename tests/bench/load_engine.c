@@ -111,7 +111,7 @@ static struct load_op *op_new(struct load *load, enum load_kind kind)
     op->body_sent = 0;
     op->status = 0;
     op->grpc_status = -1;
-    op->answer_size = 0;
+    op->response_size = 0;
     op->tail_size = 0;
     return op;
 }
@@ -124,7 +124,7 @@ static void op_free(struct load *load, struct load_op *op)
 
 /* Returns the next open connection in [first, first + count), round-robin, or NULL if none is
  * open. */
-static struct load_conn *pick(struct load *load, size_t first, size_t count, uint32_t *cursor)
+static struct load_conn *pick_conn(struct load *load, size_t first, size_t count, uint32_t *cursor)
 {
     for (size_t i = 0; i < count; i++) {
         struct load_conn *conn = &load->conns[first + (*cursor)++ % count];
@@ -137,7 +137,7 @@ static struct load_conn *pick(struct load *load, size_t first, size_t count, uin
 
 static bool start_op(struct load *load, uint64_t start_ns)
 {
-    struct load_conn *conn = pick(load, 0, load->options.connections, &load->next_conn);
+    struct load_conn *conn = pick_conn(load, 0, load->options.connections, &load->next_conn);
     if (!conn) {
         return false;
     }
@@ -157,7 +157,7 @@ static bool start_op(struct load *load, uint64_t start_ns)
 static bool start_watch(struct load *load)
 {
     size_t first = load->options.connections;
-    struct load_conn *conn = pick(load, first, load->conn_count - first, &load->next_watch_conn);
+    struct load_conn *conn = pick_conn(load, first, load->conn_count - first, &load->next_watch_conn);
     if (!conn) {
         return false;
     }
@@ -196,7 +196,7 @@ static void add_latency(struct load *load, uint64_t ns)
 
 static void op_succeeded(struct load *load, const struct load_op *op, uint64_t now)
 {
-    load->answer_bytes = op->answer_size;
+    load->response_bytes = op->response_size;
     if (load->phase == LOAD_PREPARE) {
         load->prepared++;
         return;
@@ -235,9 +235,9 @@ void load_op_done(struct load_op *op, bool was_cut)
 static void scan(struct load *load, struct tt_str bytes)
 {
     uint64_t began;
-    bool counts = load->phase == LOAD_MEASURE || load->phase == LOAD_DRAIN; /* includes late events */
+    bool is_measuring = load->phase == LOAD_MEASURE || load->phase == LOAD_DRAIN; /* includes late events */
     while (load_mark_next(&bytes, &began)) {
-        if (counts && began >= load->measure_ns) {
+        if (is_measuring && began >= load->measure_ns) {
             load->events++;
             add_latency(load, load_now() - began);
         }
@@ -264,7 +264,7 @@ void load_watch_data(struct load_op *op, struct tt_str bytes)
 /* ---- event loop ---- */
 
 /* Reports whether --count operations have been started. */
-static bool is_enough(const struct load *load)
+static bool is_count_reached(const struct load *load)
 {
     return load->options.count > 0 && load->sequence >= load->options.count;
 }
@@ -282,7 +282,7 @@ static void top_up(struct load *load, uint64_t now)
         return;
     }
     if (options->rate <= 0) {
-        while (load->in_flight < options->outstanding && !is_enough(load) && start_op(load, now)) {
+        while (load->in_flight < options->outstanding && !is_count_reached(load) && start_op(load, now)) {
         }
         return;
     }
@@ -294,7 +294,7 @@ static void top_up(struct load *load, uint64_t now)
     }
 }
 
-static void keep_watches(struct load *load)
+static void start_missing_watches(struct load *load)
 {
     while (load->phase != LOAD_DRAIN && load->watches_open < load->options.watchers &&
            load->errors < ERRORS_MAX && start_watch(load)) {
@@ -314,24 +314,24 @@ static void reopen(struct load *load, uint64_t now)
 }
 
 /* Reads standard input. Any data requests the end of the window, and EOF ends the run. */
-static void take_input(struct load *load)
+static void read_input(struct load *load)
 {
     char bytes[64];
     if (read(STDIN_FILENO, bytes, sizeof bytes) > 0) {
-        load->window_asked = true;
+        load->window_end_pending = true;
         return;
     }
     load->input_ended = true;
     (void)epoll_ctl(load->epoll, EPOLL_CTL_DEL, STDIN_FILENO, NULL); /* cannot fail: fd is registered */
 }
 
-static void turn(struct load *load, bool with_watches)
+static void run_once(struct load *load, bool with_watches)
 {
     struct epoll_event events[EVENTS_MAX];
     uint64_t now = load_now();
     reopen(load, now);
     if (with_watches) {
-        keep_watches(load);
+        start_missing_watches(load);
     }
     top_up(load, now);
     for (size_t i = 0; i < load->conn_count; i++) {
@@ -350,7 +350,7 @@ static void turn(struct load *load, bool with_watches)
     for (int i = 0; i < count; i++) {
         struct load_conn *conn = events[i].data.ptr;
         if (!conn) {
-            take_input(load);
+            read_input(load);
             continue;
         }
         if (events[i].events & EPOLLOUT) {
@@ -406,18 +406,18 @@ static void window_end(struct load *load, uint64_t now)
     load->measured_s = (double)(now - load->measure_ns) / (double)NS_PER_S;
 }
 
-static bool is_over(const struct load *load, uint64_t end)
+static bool is_finished(const struct load *load, uint64_t end)
 {
     return load_now() >= end || load->errors >= ERRORS_MAX || load->input_ended ||
-           (is_enough(load) && load->in_flight == 0);
+           (is_count_reached(load) && load->in_flight == 0);
 }
 
 static void warm_up(struct load *load)
 {
     uint64_t end = load_now() + (uint64_t)(load->options.warmup_s * (double)NS_PER_S);
     load->phase = LOAD_WARMUP;
-    while (!is_over(load, end)) {
-        turn(load, load->options.mode->is_watch);
+    while (!is_finished(load, end)) {
+        run_once(load, load->options.mode->is_watch);
     }
 }
 
@@ -428,15 +428,15 @@ static void measure(struct load *load)
     load->phase = LOAD_MEASURE;
     load->last_ok_ns = now;
     window_begin(load, now);
-    while (!is_over(load, end)) {
-        turn(load, load->options.mode->is_watch);
+    while (!is_finished(load, end)) {
+        run_once(load, load->options.mode->is_watch);
         now = load_now();
         if (now < load->second_ns + NS_PER_S) {
             continue;
         }
         second_end(load);
-        if (load->window_asked) {
-            load->window_asked = false;
+        if (load->window_end_pending) {
+            load->window_end_pending = false;
             window_end(load, now);
             load_report(load);
             window_begin(load, now);
@@ -467,13 +467,13 @@ static int prepare(struct load *load, struct tt_err *err)
     load->phase = LOAD_PREPARE;
     load->prepared = load->options.prepared;
     load->sequence = load->options.prepared;
-    uint64_t wanted = load->options.mode->needs_objects ? load->options.objects : 0;
-    while (load->prepared < wanted) {
+    uint64_t required = load->options.mode->needs_objects ? load->options.objects : 0;
+    while (load->prepared < required) {
         bool is_stuck = load->sequence == load->options.objects && load->in_flight == 0;
         if (load_now() > end || load->errors > 0 || is_stuck) {
             return TT_FAIL(err, TT_EUNAVAILABLE, "preparation failed: %s", load->first_error);
         }
-        turn(load, false);
+        run_once(load, false);
     }
     load->sequence = 0;
     if (!load->options.mode->is_watch) {
@@ -484,7 +484,7 @@ static int prepare(struct load *load, struct tt_err *err)
         if (load_now() > end || load->errors > 0) {
             return TT_FAIL(err, TT_EUNAVAILABLE, "watches failed: %s", load->first_error);
         }
-        turn(load, true);
+        run_once(load, true);
     }
     return 0;
 }
@@ -539,7 +539,7 @@ int load_run(struct load *load, struct tt_err *err)
     load->phase = LOAD_DRAIN;
     uint64_t end = load_now() + DRAIN_S_MAX * NS_PER_S;
     while (is_draining(load) && load_now() < end) {
-        turn(load, false);
+        run_once(load, false);
     }
     return 0;
 }

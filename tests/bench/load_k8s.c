@@ -35,13 +35,13 @@ static void object_path(const struct load *load, struct load_op *op, uint64_t nu
 
 /* Builds a ConfigMap. `infix` goes between the prefix and the number in its name and distinguishes
  * created objects from prepared ones. */
-static void object_body(struct load *load, struct load_op *op, const char *mark, uint64_t number)
+static void object_body(struct load *load, struct load_op *op, const char *infix, uint64_t number)
 {
     struct tt_buf *body = &op->body;
     tt_buf_str(body, TT_STR("{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\","
                             "\"metadata\":{\"name\":\""));
     tt_buf_c(body, load->options.prefix);
-    tt_buf_c(body, mark);
+    tt_buf_c(body, infix);
     load_number(body, number);
     tt_buf_str(body, TT_STR("\",\"namespace\":\""));
     tt_buf_c(body, load->options.namespace);
@@ -52,7 +52,7 @@ static void object_body(struct load *load, struct load_op *op, const char *mark,
     op->pad_size = load->options.size > fixed ? load->options.size - fixed : 0;
 }
 
-static uint64_t any_object(struct load *load)
+static uint64_t random_object(struct load *load)
 {
     return tt_rng_below(&load->rng, load->options.objects);
 }
@@ -92,14 +92,14 @@ void load_k8s_prepare(struct load *load, struct load_op *op)
 
 void load_k8s_update(struct load *load, struct load_op *op)
 {
-    uint64_t number = any_object(load);
+    uint64_t number = random_object(load);
     object_path(load, op, number);
     object_body(load, op, "-", number);
 }
 
 void load_k8s_get(struct load *load, struct load_op *op)
 {
-    object_path(load, op, any_object(load));
+    object_path(load, op, random_object(load));
 }
 
 void load_k8s_list(struct load *load, struct load_op *op)

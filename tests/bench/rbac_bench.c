@@ -17,7 +17,7 @@ enum {
     RULES = 12,
     USERS = 2000,
     NAMESPACES = 100,
-    QUESTIONS = 4096,
+    QUERIES = 4096,
     GROUPS = 5,
     TEXT_SIZE = 48
 };
@@ -81,7 +81,7 @@ static struct bound put_binding(struct store_fixture *f, struct tt_rng *rng, uns
     return bound;
 }
 
-struct question {
+struct query {
     char user[TEXT_SIZE], ns[TEXT_SIZE], team[GROUPS][TEXT_SIZE];
     struct tt_str groups[GROUPS];
     struct tt_subject subject;
@@ -90,12 +90,12 @@ struct question {
 
 /* Creates QUERIES requests. Each caller has a binding in the request's namespace, either directly
  * or through one of its groups. */
-static struct question *make_questions(struct tt_rng *rng, const struct bound *bound,
+static struct query *create_queries(struct tt_rng *rng, const struct bound *bound,
                                        uint64_t bound_count)
 {
-    struct question *all = tt_xcalloc(QUESTIONS, sizeof *all);
-    for (unsigned i = 0; i < QUESTIONS; i++) {
-        struct question *q = &all[i];
+    struct query *all = tt_xcalloc(QUERIES, sizeof *all);
+    for (unsigned i = 0; i < QUERIES; i++) {
+        struct query *q = &all[i];
         const struct bound *of = &bound[tt_rng_below(rng, bound_count)];
         (void)snprintf(q->user, TEXT_SIZE, "user%u",
                        of->is_group ? (unsigned)tt_rng_below(rng, USERS) : of->name);
@@ -118,14 +118,14 @@ static struct question *make_questions(struct tt_rng *rng, const struct bound *b
     return all;
 }
 
-static void print_decision(const struct tt_rbac *rbac, const struct question *questions)
+static void print_decision(const struct tt_rbac *rbac, const struct query *queries)
 {
     double us[BATCHES];
     unsigned allowed = 0;
     for (unsigned batch = 0; batch < BATCHES; batch++) {
         double start = cpu_us();
         for (unsigned i = 0; i < ROUNDS; i++) {
-            const struct question *q = &questions[i % QUESTIONS];
+            const struct query *q = &queries[i % QUERIES];
             struct tt_rbac_grant grant;
             allowed += tt_rbac_allows(rbac, &q->subject, &q->request, &grant);
         }
@@ -171,11 +171,11 @@ int main(int argc, char **argv)
     for (uint64_t i = 0; i < bindings; i++) {
         bound[i] = put_binding(&fixture, &rng, (unsigned)i);
     }
-    struct question *questions = make_questions(&rng, bound, bindings);
+    struct query *queries = create_queries(&rng, bound, bindings);
     struct tt_rbac *rbac = print_build(&fixture);
-    print_decision(rbac, questions);
+    print_decision(rbac, queries);
     tt_rbac_unref(rbac);
-    tt_free(questions);
+    tt_free(queries);
     tt_free(bound);
     store_fixture_fini(&fixture);
     return 0;

@@ -25,7 +25,7 @@ static double cpu_ms(void)
 
 /* Returns the index of the resource that resource `i` references, or `i` if it has no
  * dependency. */
-static unsigned needed_by(unsigned count, enum form form, unsigned i)
+static unsigned dependency_of(unsigned count, enum form form, unsigned i)
 {
     unsigned layer = count / LAYERS;
     if (form == FLAT || i == 0 || (form == LAYERED && i < layer)) {
@@ -40,13 +40,13 @@ static void create_stack(struct world *world, unsigned count, enum form form)
     tt_buf_init(&text, TEXT_MAX);
     tt_buf_c(&text, "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"resources\":[");
     for (unsigned i = 0; i < count; i++) {
-        unsigned needed = needed_by(count, form, i);
+        unsigned dependency = dependency_of(count, form, i);
         tt_buf_printf(&text,
                       "%s{\"name\":\"r%u\",\"object\":{\"apiVersion\":\"v1\",\"kind\":"
                       "\"ConfigMap\",\"data\":{\"own\":\"x\",\"of\":\"",
                       i > 0 ? "," : "", i);
-        if (needed != i) {
-            tt_buf_printf(&text, "${r%u.data.own}", needed);
+        if (dependency != i) {
+            tt_buf_printf(&text, "${r%u.data.own}", dependency);
         }
         tt_buf_c(&text, "\"}}}");
     }
@@ -55,7 +55,7 @@ static void create_stack(struct world *world, unsigned count, enum form form)
     world_create(world, "infra.tutti.dev/v1", "Stack", "default", text.ptr);
 }
 
-static void bring_up(unsigned count, enum form form, const char *name)
+static void measure_stack(unsigned count, enum form form, const char *name)
 {
     struct world *world = world_new();
     world_add(world, tt_stack_controller_new());
@@ -80,7 +80,7 @@ int main(int argc, char **argv)
         return 2;
     }
     for (enum form form = FLAT; form < FORM_COUNT; form++) {
-        bring_up((unsigned)count, form, names[form]);
+        measure_stack((unsigned)count, form, names[form]);
     }
     return 0;
 }

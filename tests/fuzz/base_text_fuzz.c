@@ -19,9 +19,9 @@ static void check_hex(struct tt_str text)
 
 static void check_base64(struct tt_str text)
 {
-    size_t room = text.len / 4 * 3;
-    TT_AUTO_FREE uint8_t *bytes = tt_xmalloc(room);
-    ptrdiff_t size = tt_base64_decode(text, bytes, room);
+    size_t capacity = text.len / 4 * 3;
+    TT_AUTO_FREE uint8_t *bytes = tt_xmalloc(capacity);
+    ptrdiff_t size = tt_base64_decode(text, bytes, capacity);
     if (size >= 0) {
         TT_AUTO_FREE char *again = tt_xmalloc(tt_base64_encoded_size((size_t)size) + 1);
         size_t len = tt_base64_encode(bytes, (size_t)size, again);

@@ -14,7 +14,7 @@ struct tt_tls_stream {
     struct tt_tls_stream_config config;
     size_t queued;
     bool is_h2;
-    bool is_over;
+    bool is_closed;
 };
 
 int tt_tls_stream_accept(const struct tt_tls_stream_config *config, int fd,
@@ -53,12 +53,12 @@ void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused)
 
 void tt_tls_stream_close(struct tt_tls_stream *stream)
 {
-    stream->is_over = true;
+    stream->is_closed = true;
 }
 
 void tt_tls_stream_abort(struct tt_tls_stream *stream)
 {
-    stream->is_over = true;
+    stream->is_closed = true;
 }
 
 const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *stream)
@@ -127,12 +127,12 @@ static void set_true(void *ctx)
 }
 
 static void feed(struct tt_loop *loop, struct tt_tls_stream *stream, struct tt_str bytes,
-                 size_t piece)
+                 size_t chunk_size)
 {
     stream->config.events.opened(stream->config.ctx, stream);
     (void)uv_run(tt_loop_uv(loop), UV_RUN_NOWAIT);
-    while (bytes.len > 0 && !stream->is_over) {
-        struct tt_str part = tt_str_head(bytes, piece);
+    while (bytes.len > 0 && !stream->is_closed) {
+        struct tt_str part = tt_str_head(bytes, chunk_size);
         bytes = tt_str_skip(bytes, part.len);
         stream->config.events.data(stream->config.ctx, stream, part);
         (void)uv_run(tt_loop_uv(loop), UV_RUN_NOWAIT);

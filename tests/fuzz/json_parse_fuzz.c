@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
     tt_buf_init(&buf, 8 << 20);
     tt_json_mut_write(&buf, root);
     if (tt_buf_ok(&buf) && buf.len <= TT_JSON_SIZE_MAX) {
-        TT_ASSERT(tt_json_parse(arena, tt_buf_view(&buf), TT_JSON_DUPLICATES_REFUSE, NULL, &again,
+        TT_ASSERT(tt_json_parse(arena, tt_buf_view(&buf), TT_JSON_DUPLICATES_REJECT, NULL, &again,
                                 NULL) == TT_OK);
         TT_ASSERT(yyjson_mut_get_type(root) == yyjson_mut_get_type(yyjson_mut_doc_get_root(again)));
         TT_ASSERT(tt_json_equal(root, tt_json_copy(again, root)) || tt_json_is_number(root) ||

@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
     yyjson_mut_val *root = NULL;
     size_t budget = 10000;
     if (!tt_str_cut(&rest, '\n', &line) || tt_json_path_parse(arena, line, &path, NULL) != TT_OK ||
-        tt_json_parse(arena, rest, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) != TT_OK) {
+        tt_json_parse(arena, rest, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) != TT_OK) {
         return 0;
     }
     if (tt_json_path_find(arena, path, yyjson_mut_doc_get_root(doc), &budget, &found, NULL) !=

@@ -34,7 +34,7 @@ struct image {
 
 /* Fills in the batch header at the start of `payload` and writes the payload to the image as one
  * batch. Does nothing if the batch does not fit. */
-static void lay(struct image *image, uint8_t *payload, size_t size, uint32_t records)
+static void write_batch(struct image *image, uint8_t *payload, size_t size, uint32_t records)
 {
     uint64_t count = (size + LOG_PAYLOAD - 1) / LOG_PAYLOAD;
     if (image->at % SECTORS + count > SECTORS || image->at + count > SEGMENTS_MAX * SECTORS) {
@@ -57,7 +57,7 @@ static void lay(struct image *image, uint8_t *payload, size_t size, uint32_t rec
     image->at += count;
 }
 
-static void lay_header(struct image *image, struct input *in)
+static void write_header(struct image *image, struct input *in)
 {
     uint8_t payload[LOG_PAYLOAD] = {0};
     struct log_state base = image->model.state;
@@ -74,28 +74,28 @@ static void lay_header(struct image *image, struct input *in)
     image->at = (image->at + SECTORS - 1) / SECTORS * SECTORS;
     log_record_encode(&record, payload + LOG_BATCH_HEADER);
     log_base_encode(&base, payload + LOG_BATCH_HEADER + LOG_RECORD_HEADER);
-    lay(image, payload, LOG_BATCH_HEADER + LOG_RECORD_HEADER + LOG_BASE_SIZE, 1);
+    write_batch(image, payload, LOG_BATCH_HEADER + LOG_RECORD_HEADER + LOG_BASE_SIZE, 1);
 }
 
 /* Creates a record that is valid in the current state, except for the few that the input
  * corrupts. */
-static struct log_record make_record(const struct image *image, struct input *in)
+static struct log_record create_record(const struct image *image, struct input *in)
 {
     const struct log_state *state = &image->model.state;
-    uint64_t what = take(in, 1);
+    uint64_t choice = take(in, 1);
     struct log_record record = {.kind = LOG_KIND_ENTRY,
-                                .type = (uint8_t)(what % 3),
+                                .type = (uint8_t)(choice % 3),
                                 .size = (uint32_t)take(in, 2) % 1600,
                                 .a = state->last_index + 1,
                                 .b = state->term + 1};
-    if (what >= 128) {
-        record.kind = (uint8_t)(LOG_KIND_HARD_STATE + what % 3);
+    if (choice >= 128) {
+        record.kind = (uint8_t)(LOG_KIND_HARD_STATE + choice % 3);
         record.size = record.kind == LOG_KIND_SNAPSHOT ? 8 + record.size % 20 : 0;
-        record.a = record.kind == LOG_KIND_HARD_STATE ? state->term + what % 2
+        record.a = record.kind == LOG_KIND_HARD_STATE ? state->term + choice % 2
                                                       : state->last_index - take(in, 1) % 4;
         record.type = (uint8_t)(take(in, 1) % 2);
     }
-    if (what % 16 == 15) {
+    if (choice % 16 == 15) {
         record.kind = (uint8_t)(take(in, 1) % 7);
         record.a = take(in, 2);
         record.b = take(in, 1);
@@ -103,7 +103,7 @@ static struct log_record make_record(const struct image *image, struct input *in
     return record;
 }
 
-static void lay_records(struct image *image, struct input *in)
+static void write_records(struct image *image, struct input *in)
 {
     static uint8_t payload[16 << 10]; /* scratch buffer */
     size_t size = LOG_BATCH_HEADER;
@@ -111,7 +111,7 @@ static void lay_records(struct image *image, struct input *in)
     bool snapshot = false;
     memset(payload, 0, sizeof payload);
     for (uint32_t i = 0; i < records; i++) {
-        struct log_record record = make_record(image, in);
+        struct log_record record = create_record(image, in);
         log_record_encode(&record, payload + size);
         size += LOG_RECORD_HEADER;
         if (record.kind == LOG_KIND_SNAPSHOT) {
@@ -122,8 +122,8 @@ static void lay_records(struct image *image, struct input *in)
         }
         size += record.size;
     }
-    uint64_t bend = take(in, 1);
-    lay(image, payload, size + (bend == 1), records + (bend == 2));
+    uint64_t mutation = take(in, 1);
+    write_batch(image, payload, size + (mutation == 1), records + (mutation == 2));
     if (snapshot) {
         image->model.state.snapshot_position = SECTORS + image->at;
     }
@@ -149,7 +149,7 @@ static void damage(struct image *image, struct input *in)
     }
 }
 
-static void lay_watermark(struct tt_disk_memory *memory, const struct image *image,
+static void write_watermark(struct tt_disk_memory *memory, const struct image *image,
                           struct input *in)
 {
     uint8_t bytes[LOG_WATERMARK_SIZE] = {0};
@@ -160,14 +160,14 @@ static void lay_watermark(struct tt_disk_memory *memory, const struct image *ima
                                  .chain = image->chain,
                                  .batch = image->batch,
                                  .generation = 2};
-    uint64_t what = take(in, 1);
-    mark.end += what == 1 ? take(in, 1) : 0;
-    mark.first_segment += what == 2 ? take(in, 1) % 3 : 0;
-    mark.segment_size <<= what == 3;
+    uint64_t choice = take(in, 1);
+    mark.end += choice == 1 ? take(in, 1) : 0;
+    mark.first_segment += choice == 2 ? take(in, 1) % 3 : 0;
+    mark.segment_size <<= choice == 3;
     log_watermark_encode(&mark, bytes);
     mark.generation--;
     log_watermark_encode(&mark, bytes + LOG_WATERMARK_STRIDE);
-    if (what == 4) {
+    if (choice == 4) {
         bytes[take(in, 2) % sizeof bytes] ^= (uint8_t)take(in, 1);
     }
     tt_disk_memory_put(memory, "log/watermark", bytes, sizeof bytes);
@@ -221,21 +221,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
     int r = tt_disk_mkdir(tt_disk_memory_disk(memory), "log", NULL);
     TT_ASSERT(r == 0);
     size_t segments = 1 + take(&in, 1) % SEGMENTS_MAX;
-    lay_header(&image, &in);
+    write_header(&image, &in);
     struct image marked = image; /* the earlier state that the watermark records */
     for (size_t steps = 0; in.size > 8 && steps < 64; steps++) {
-        uint64_t what = take(&in, 1) % 16;
-        if (what == 0) {
-            lay_header(&image, &in);
-        } else if (what < 10) {
-            lay_records(&image, &in);
-        } else if (what < 13) {
+        uint64_t choice = take(&in, 1) % 16;
+        if (choice == 0) {
+            write_header(&image, &in);
+        } else if (choice < 10) {
+            write_records(&image, &in);
+        } else if (choice < 13) {
             marked = image;
         } else {
             damage(&image, &in);
         }
     }
-    lay_watermark(memory, &marked, &in);
+    write_watermark(memory, &marked, &in);
     for (uint64_t i = 0; i < segments; i++) {
         char *path = log_segment_path("log", i + 1);
         tt_disk_memory_put(memory, path, image.bytes + i * TT_WAL_SEGMENT_SIZE_MIN,

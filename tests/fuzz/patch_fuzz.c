@@ -11,7 +11,7 @@ static const char pod[] =
     "\"name\":\"b\"}],\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}],\"tolerations\":[{\"key\":"
     "\"k\"}]}}";
 
-static struct tt_kinds *kinds_of_process(void)
+static struct tt_kinds *shared_kinds(void)
 {
     static struct tt_kinds *kinds; /* built once and never freed; single-threaded */
     if (kinds == NULL) {
@@ -44,7 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
     if (size == 0) {
         return 0;
     }
-    const struct tt_kind *kind = tt_kinds_kind(kinds_of_process(), TT_STR("v1"), TT_STR("Pod"));
+    const struct tt_kind *kind = tt_kinds_kind(shared_kinds(), TT_STR("v1"), TT_STR("Pod"));
     TT_AUTO(tt_arena) arena = tt_arena_new(16384, 64 << 20);
     struct tt_object object, again;
     struct tt_issues issues;

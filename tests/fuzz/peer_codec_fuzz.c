@@ -13,29 +13,29 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the nam
 enum { HEAD_AT = 4, TAG_SIZE = 1, CLUSTER_SIZE = 8 };
 
 /* Consumes every chunk as the node would. Returns the number of attachment bytes that remain. */
-static size_t take_pieces(const Tt__Peer__Message *message, struct peer_attachment attachment)
+static size_t take_chunks(const Tt__Peer__Message *message, struct peer_attachment attachment)
 {
-    struct tt_bytes *pieces[PEER_PIECES_MAX];
+    struct tt_bytes *chunks[PEER_PAYLOADS_MAX];
     size_t count = 0;
     if (message->body_case == TT__PEER__MESSAGE__BODY_APPEND_ENTRIES) {
         for (size_t i = 0; i < message->append_entries->n_entries; i++) {
-            pieces[count++] =
-                peer_piece_keep(&attachment, message->append_entries->entries[i]->size);
+            chunks[count++] =
+                peer_payload_keep(&attachment, message->append_entries->entries[i]->size);
         }
     } else if (message->body_case == TT__PEER__MESSAGE__BODY_FORWARD) {
         for (size_t i = 0; i < message->forward->n_size; i++) {
-            pieces[count++] = peer_piece_take(&attachment, message->forward->size[i]);
+            chunks[count++] = peer_payload_take(&attachment, message->forward->size[i]);
         }
     } else if (message->body_case == TT__PEER__MESSAGE__BODY_SNAPSHOT_PIECE) {
-        pieces[count++] = peer_piece_take(&attachment, message->snapshot_piece->size);
+        chunks[count++] = peer_payload_take(&attachment, message->snapshot_piece->size);
     }
     for (size_t i = 0; i < count; i++) {
-        tt_bytes_unref(pieces[i]);
+        tt_bytes_unref(chunks[i]);
     }
     return attachment.frame->size - attachment.at;
 }
 
-static void check_again(uint64_t cluster, Tt__Peer__Message *message,
+static void check_round_trip(uint64_t cluster, Tt__Peer__Message *message,
                         const struct peer_attachment *attachment)
 {
     if (tt__peer__message__get_packed_size(message) > PEER_HEAD_SIZE_MAX) {
@@ -86,8 +86,8 @@ static void decode(uint64_t cluster, struct tt_bytes *frame)
     struct peer_attachment attachment;
     if (peer_decode(cluster, frame, &message, &attachment, NULL) == 0) {
         TT_ASSERT(message->body_case != TT__PEER__MESSAGE__BODY__NOT_SET);
-        TT_ASSERT(take_pieces(message, attachment) == 0);
-        check_again(cluster, message, &attachment);
+        TT_ASSERT(take_chunks(message, attachment) == 0);
+        check_round_trip(cluster, message, &attachment);
         peer_message_free(message);
     }
     tt_bytes_unref(frame);

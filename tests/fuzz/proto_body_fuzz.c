@@ -5,7 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 
-static struct tt_kinds *kinds_of_process(void)
+static struct tt_kinds *shared_kinds(void)
 {
     static struct tt_kinds *kinds; /* built once and never freed; single-threaded */
     if (kinds == NULL) {
@@ -21,7 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
 {
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, TT_JSON_SIZE_MAX);
-    if (tt_proto_body_to_json(kinds_of_process(), tt_str((const char *)data, size), &buf, NULL) ==
+    if (tt_proto_body_to_json(shared_kinds(), tt_str((const char *)data, size), &buf, NULL) ==
         TT_OK) {
         TT_AUTO(tt_arena) arena = tt_arena_new(16384, 128 << 20);
         yyjson_doc *doc = NULL;

@@ -16,7 +16,7 @@ enum { INDEX = 7, TERM = 3, FILE_SIZE_MAX = 1 << 20 };
 static const char DIR[] = "/snapshots";
 
 /* Appends the header and configuration of a valid file to `head`. */
-static void good_head(struct tt_disk_memory *memory, struct tt_buf *head)
+static void append_valid_head(struct tt_disk_memory *memory, struct tt_buf *head)
 {
     const struct tt_disk *disk = tt_disk_memory_disk(memory);
     const struct tt_snapshot_meta meta = {
@@ -95,7 +95,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     tt_buf_init(&bytes, FILE_SIZE_MAX * 8);
     TT_ASSERT(tt_disk_mkdir(disk, DIR, NULL) == 0);
     if (data[0] & 1) {
-        good_head(memory, &bytes);
+        append_valid_head(memory, &bytes);
         build(input, &bytes);
     } else {
         tt_buf_str(&bytes, input);

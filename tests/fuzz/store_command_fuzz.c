@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size); // NOLINT: the name is libFuzzer's
 
-static void read_both_ways(struct store_decoder *decoder, struct tt_str bytes)
+static void compare_decoders(struct store_decoder *decoder, struct tt_str bytes)
 {
     struct store_command *canonical = TT_NEW(struct store_command);
     struct store_command *any = TT_NEW(struct store_command);
@@ -27,7 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) // NOLINT
         size_t part = tt_size_min((size_t)data[0] | (size_t)data[1] << 8, size - 2);
         struct tt_apply_result result;
         uint64_t before = tt_store_hash(store);
-        read_both_ways(&store->decoder, tt_str((const char *)data + 2, part));
+        compare_decoders(&store->decoder, tt_str((const char *)data + 2, part));
         int r = tt_store_apply(store, ++index, tt_str((const char *)data + 2, part), &result, NULL);
         TT_ASSERT(r == 0 || (r == TT_ECORRUPT && tt_store_hash(store) == before));
         if (data[0] % 2 == 0) {

@@ -6,7 +6,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* Decodes `bytes` and encodes the value into `written`. Returns false if either step fails. */
-static bool pass_on(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str bytes,
+static bool round_trip(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str bytes,
                     struct tt_buf *written)
 {
     yyjson_mut_val *value = NULL;
@@ -26,7 +26,7 @@ static void check(yyjson_mut_doc *doc, const struct tf_type *type, struct tt_str
     for (size_t i = 0; i < 3; i++) {
         tt_buf_init(&written[i], TF_VALUE_SIZE_MAX);
         is_good = is_good &&
-                  pass_on(doc, type, i > 0 ? tt_buf_view(&written[i - 1]) : bytes, &written[i]);
+                  round_trip(doc, type, i > 0 ? tt_buf_view(&written[i - 1]) : bytes, &written[i]);
     }
     TT_ASSERT(!is_good || tt_str_eq(tt_buf_view(&written[1]), tt_buf_view(&written[2])));
     for (size_t i = 0; i < 3; i++) {

@@ -72,7 +72,7 @@ struct sim_server {
     bool running;
     bool removed;                      /* left the cluster; never restarted */
     uint32_t incarnation;              /* incremented by each start and stop */
-    const struct tt_membership *first; /* initial membership, during creation only */
+    const struct tt_membership *initial; /* initial membership, during creation only */
     struct tt_node *node;              /* same as core.node */
     struct tt_clock clock;
     uint64_t clock_offset_ms;
@@ -99,19 +99,19 @@ struct sim_server {
     struct tt_fsm fsm;                  /* production callbacks into the store */
     struct tt_node_snapshots snapshots; /* production snapshot callbacks */
     struct tt_leadership_listener leadership;
-    uint64_t told_term;     /* term reported to the listener, or 0 */
+    uint64_t reported_term;     /* term reported to the listener, or 0 */
     uint64_t installs_seen; /* snapshots installed by this incarnation */
 
     size_t applied_position; /* index into sim.applied */
     uint64_t rolling;        /* hash of all applied commands */
     uint64_t state;          /* expected store hash; 0 if unknown */
-    uint64_t watched;        /* last revision checked against the history */
+    uint64_t checked_revision;        /* last revision checked against the history */
     uint64_t commit_checked;
     bool fault_expected;  /* a disk failure was injected */
-    bool rotten;          /* disk damaged since the last start */
-    bool refused;         /* detected the damage; never restarted */
+    bool corrupted;          /* disk damaged since the last start */
+    bool quarantined;         /* detected the damage; never restarted */
     struct sim_copy copy; /* earlier copy of its disk */
-    uint32_t alone_count; /* consecutive housekeeping runs with no leader */
+    uint32_t leaderless_count; /* consecutive housekeeping runs with no leader */
 };
 
 struct sim_applied {
@@ -145,7 +145,7 @@ struct sim {
     uint64_t now_us;
     uint64_t end_us;
     bool healing;
-    enum sim_invariant broken; /* 0 until an invariant is violated */
+    enum sim_invariant violated; /* 0 until an invariant is violated */
     bool failed;
     char text[SIM_TEXT_SIZE]; /* failure message */
     struct sim_event *heap;
@@ -158,8 +158,8 @@ struct sim {
 
     struct sim_server servers[SIM_SERVERS_MAX];
     size_t voter_count; /* initial number of voters */
-    bool rots;          /* Enables bit rot, on one disk at a time. The membership then changes only to replace damaged members. */
-    uint64_t refused_count;
+    bool has_bit_rot;          /* Enables bit rot, on one disk at a time. The membership then changes only to replace damaged members. */
+    uint64_t quarantined_count;
     uint64_t intact_count; /* damaged members that started with all data */
     uint64_t next_id;
     struct sim_link links[SIM_SERVERS_MAX][SIM_SERVERS_MAX]; /* indexed [from][to] */
@@ -225,9 +225,9 @@ void sim_env_close(struct sim_server *server); /* after a crash; delivers no res
 
 /* sim_rot.c */
 void sim_rot_step(struct sim *sim); /* damages a disk or continues a replacement */
-const struct tt_membership *sim_rot_whole(struct sim *sim); /* NULL unless all members are caught up */
+const struct tt_membership *sim_rot_healthy_members(struct sim *sim); /* NULL unless all members are caught up */
 void sim_rot_heal(struct sim *sim);
-void sim_rot_judged(struct sim_server *server, bool refused);
+void sim_rot_record_start(struct sim_server *server, bool refused);
 
 /* sim_check.c */
 void sim_check_append(struct sim_server *server, const struct tt_wal_req *req);
@@ -245,7 +245,7 @@ void sim_check_fini(struct sim *sim);
 
 /* sim_once.c */
 void sim_once_changed(struct sim *sim, const struct tt_change *change);
-void sim_once_refused(struct sim *sim, uint64_t value);
+void sim_once_rejected(struct sim *sim, uint64_t value);
 void sim_once_confirmed(struct sim *sim, uint64_t value, uint64_t revision);
 void sim_once_fini(struct sim *sim);
 
@@ -253,6 +253,6 @@ void sim_once_fini(struct sim *sim);
 void sim_net_send(struct sim_server *from, uint64_t to_id, struct tt_bytes *frame);
 /* Notifies a random subset of the other servers, after a short delay, that no process listens at
  * this server's address. */
-void sim_net_gone(const struct sim_server *server);
+void sim_net_report_down(const struct sim_server *server);
 
 #endif

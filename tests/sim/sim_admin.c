@@ -6,13 +6,13 @@
 
 #include "tests/sim/sim_client.h"
 
-enum { SIM_VOTERS_MIN = 3, ADMIN_TIMEOUT_MS = 20000, ALONE_MAX = 10 };
+enum { SIM_VOTERS_MIN = 3, ADMIN_TIMEOUT_MS = 20000, LEADERLESS_MAX = 10 };
 
 struct sim_admin {
     struct tt_change_op change; /* add, promote or remove */
     struct tt_change_op side;   /* transfer or snapshot */
-    bool change_out;
-    bool side_out;
+    bool change_pending;
+    bool side_pending;
     int change_server; /* slot that received the operation */
     int side_server;
     struct tt_bytes *revocation; /* submitted with each removal */
@@ -27,12 +27,12 @@ static void change_done(struct tt_change_op *op);
 
 static void submit(struct sim_server *server, struct tt_change_op *op)
 {
-    struct tt_cluster *door = &server->core.cluster;
+    struct tt_cluster *cluster = &server->core.cluster;
     op->deadline_ms = deadline_ms(server);
     op->reply = server->api_box;
     op->done = change_done;
     op->ctx = server;
-    int r = door->change(door, op);
+    int r = cluster->change(cluster, op);
     TT_ASSERT(r == 0); /* at most two are in flight */
 }
 
@@ -70,17 +70,17 @@ static void change_done(struct tt_change_op *op)
     sim_trace(sim, "change %d of %" PRIu64 " by %s: %s %s", (int)op->kind, op->member.id,
               server->name, tt_err_name(op->code), text);
     if (op == &admin->side) {
-        admin->side_out = false;
+        admin->side_pending = false;
         return;
     }
-    admin->change_out = false;
+    admin->change_pending = false;
     if (op->kind == TT_CHANGE_REMOVE && op->code == 0) {
         struct sim_event event = {.run = remove_event, .server = -1, .a = op->member.id};
         sim_schedule(sim, sim_between(sim, 1, 20) * 1000 * SIM_MS, event);
     }
 }
 
-static void name_new(struct tt_change_op *op, uint64_t id)
+static void init_add_op(struct tt_change_op *op, uint64_t id)
 {
     op->kind = TT_CHANGE_ADD;
     op->member.id = id;
@@ -93,7 +93,7 @@ static void add(struct sim *sim, struct tt_change_op *op, int slot)
 {
     uint64_t id = sim->next_id++;
     sim_server_create(sim, slot, id, NULL);
-    name_new(op, id);
+    init_add_op(op, id);
 }
 
 /* Chooses a random change that is valid for `members`, the membership as one server knows it.
@@ -128,7 +128,7 @@ static bool choose_repair(struct sim *sim, const struct tt_membership *members,
 {
     for (size_t i = 0; i < members->count; i++) {
         const struct sim_server *server = sim_by_id(sim, members->members[i].id);
-        bool lost = !server || server->refused;
+        bool lost = !server || server->quarantined;
         if (lost || members->members[i].role != TT_ROLE_VOTER) {
             op->kind = lost ? TT_CHANGE_REMOVE : TT_CHANGE_PROMOTE;
             op->member.id = members->members[i].id;
@@ -141,7 +141,7 @@ static bool choose_repair(struct sim *sim, const struct tt_membership *members,
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
         const struct sim_server *server = &sim->servers[i];
         if (server->used && server->running && !tt_membership_get(members, server->id)) {
-            name_new(op, server->id); /* retry a failed addition */
+            init_add_op(op, server->id); /* retry a failed addition */
             return true;
         }
     }
@@ -156,12 +156,12 @@ void sim_admin_change(struct sim *sim)
 {
     struct sim_admin *admin = sim->admin;
     struct sim_server *server = sim_pick(sim);
-    if (admin->change_out || !server) {
+    if (admin->change_pending || !server) {
         return;
     }
     memset(&admin->change, 0, sizeof admin->change);
     struct tt_membership members = server->node->membership;
-    bool chosen = sim->rots ? choose_repair(sim, &members, &admin->change)
+    bool chosen = sim->has_bit_rot ? choose_repair(sim, &members, &admin->change)
                             : choose(sim, &members, &admin->change);
     if (!chosen) {
         return;
@@ -170,7 +170,7 @@ void sim_admin_change(struct sim *sim)
     if (admin->change.kind == TT_CHANGE_REMOVE) {
         admin->change.command = admin->revocation;
     }
-    admin->change_out = true;
+    admin->change_pending = true;
     admin->change_server = server->slot;
     submit(server, &admin->change);
 }
@@ -179,12 +179,12 @@ static void side(struct sim *sim, enum tt_change_kind kind)
 {
     struct sim_admin *admin = sim->admin;
     struct sim_server *server = sim_pick(sim);
-    if (admin->side_out || !server) {
+    if (admin->side_pending || !server) {
         return;
     }
     memset(&admin->side, 0, sizeof admin->side);
     admin->side.kind = kind;
-    admin->side_out = true;
+    admin->side_pending = true;
     admin->side_server = server->slot;
     submit(server, &admin->side);
 }
@@ -195,14 +195,14 @@ void sim_admin_introduce(struct sim_server *server)
 {
     struct tt_node_view view;
     tt_node_view(server->node, &view);
-    server->alone_count = view.leader_id == 0 ? server->alone_count + 1 : 0;
-    if (server->alone_count == 0 ||
-        (server->node->known_index != 0 && server->alone_count % ALONE_MAX != 0)) {
+    server->leaderless_count = view.leader_id == 0 ? server->leaderless_count + 1 : 0;
+    if (server->leaderless_count == 0 ||
+        (server->node->known_index != 0 && server->leaderless_count % LEADERLESS_MAX != 0)) {
         return;
     }
     struct tt_cluster_status status;
-    struct tt_cluster *door = &sim_pick(server->sim)->core.cluster;
-    door->status(door, &status);
+    struct tt_cluster *cluster = &sim_pick(server->sim)->core.cluster;
+    cluster->status(cluster, &status);
     tt_node_introduce(server->node, status.config_index, status.members, status.member_count);
 }
 
@@ -218,14 +218,14 @@ void sim_admin_snapshot(struct sim *sim)
     side(sim, TT_CHANGE_SNAPSHOT);
 }
 
-void sim_admin_server_gone(struct sim_server *server)
+void sim_admin_server_down(struct sim_server *server)
 {
     struct sim_admin *admin = server->sim->admin;
-    if (admin && admin->change_out && admin->change_server == server->slot) {
-        admin->change_out = false;
+    if (admin && admin->change_pending && admin->change_server == server->slot) {
+        admin->change_pending = false;
     }
-    if (admin && admin->side_out && admin->side_server == server->slot) {
-        admin->side_out = false;
+    if (admin && admin->side_pending && admin->side_server == server->slot) {
+        admin->side_pending = false;
     }
 }
 

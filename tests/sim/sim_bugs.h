@@ -16,7 +16,7 @@
 
 struct sim_bug {
     const char *name;
-    const char *what;
+    const char *description;
     struct tt_node_faults node;
     struct replica_faults replica;
     bool rejoin_empty;     /* a damaged member restarts empty with its old ID */
@@ -25,8 +25,8 @@ struct sim_bug {
     bool forget_vote;      /* the term is written without the vote */
     bool early_ack;        /* entries are acknowledged before the sync */
     bool drop_watch_event; /* a server's history omits a change */
-    bool lives_long;       /* appears late, so runs are not shortened */
-    uint64_t by;        /* SIM_BY mask; one of these must detect the bug */
+    bool needs_long_run;       /* appears late, so runs are not shortened */
+    uint64_t detected_by;        /* SIM_BY mask; one of these must detect the bug */
     uint64_t unseen;    /* SIM_BY mask of invariants that are disabled in order to exercise another one */
     uint64_t seeds_max; /* must be detected within this many seeds */
 };

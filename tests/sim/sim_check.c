@@ -166,7 +166,7 @@ void sim_check_restored(struct sim_server *server, uint64_t index)
     server->rolling = low > 0 ? sim->applied[low - 1].rolling : 0;
     server->state = low > 0 ? sim->applied[low - 1].state : 0;
     check_state(server, "from a snapshot");
-    server->watched = 0;
+    server->checked_revision = 0;
     sim_check_published(server);
 }
 
@@ -184,12 +184,12 @@ static void check_change(struct sim_server *server, const struct tt_change *chan
 {
     struct sim *sim = server->sim;
     uint64_t hash = change_hash(change);
-    if (change->revision != server->watched + 1) {
+    if (change->revision != server->checked_revision + 1) {
         sim_fail(sim, SIM_WATCH, "watch: %s jumps from revision %" PRIu64 " to %" PRIu64,
-                 server->name, server->watched, change->revision);
+                 server->name, server->checked_revision, change->revision);
         return;
     }
-    server->watched = change->revision;
+    server->checked_revision = change->revision;
     if (change->revision <= sim->change_count) {
         if (sim->changes[change->revision - 1].hash != hash) {
             sim_fail(sim, SIM_WATCH, "watch: %s has a different change at revision %" PRIu64,
@@ -222,10 +222,10 @@ void sim_check_published(struct sim_server *server)
     struct tt_version *version = tt_store_version(server->core.store);
     struct tt_history_cursor cursor;
     uint64_t compacted = tt_version_compacted(version);
-    if (server->watched < compacted) {
-        server->watched = compacted; /* watchers must relist, so the gap is not silent */
+    if (server->checked_revision < compacted) {
+        server->checked_revision = compacted; /* watchers must relist, so the gap is not silent */
     }
-    int r = tt_history_seek(version, server->watched, &cursor, NULL);
+    int r = tt_history_seek(version, server->checked_revision, &cursor, NULL);
     struct tt_change change;
     while (r == 0 && !server->sim->failed && tt_history_next(version, &cursor, &change)) {
         if (!event_dropped(server)) {
@@ -235,10 +235,10 @@ void sim_check_published(struct sim_server *server)
     if (r != 0) {
         sim_fail(server->sim, SIM_WATCH,
                  "watch: %s cannot resume at revision %" PRIu64 ", compacted %" PRIu64,
-                 server->name, server->watched, compacted);
-    } else if (server->watched != tt_version_revision(version) && !server->sim->failed) {
+                 server->name, server->checked_revision, compacted);
+    } else if (server->checked_revision != tt_version_revision(version) && !server->sim->failed) {
         sim_fail(server->sim, SIM_WATCH, "watch: %s ends at revision %" PRIu64 " of %" PRIu64,
-                 server->name, server->watched, tt_version_revision(version));
+                 server->name, server->checked_revision, tt_version_revision(version));
     }
     tt_version_unref(version);
 }
@@ -256,11 +256,11 @@ static void check_leader(struct sim_server *server)
         memset(sim->leaders + sim->leader_cap, 0, (cap - sim->leader_cap) * sizeof *sim->leaders);
         sim->leader_cap = cap;
     }
-    uint64_t who = (uint64_t)server->incarnation << 8 | (uint64_t)(server->slot + 1);
+    uint64_t identity = (uint64_t)server->incarnation << 8 | (uint64_t)(server->slot + 1);
     if (sim->leaders[term] == 0) {
-        sim->leaders[term] = who;
+        sim->leaders[term] = identity;
         sim_trace(sim, "%s leads term %" PRIu64, server->name, term);
-    } else if (sim->leaders[term] != who) {
+    } else if (sim->leaders[term] != identity) {
         sim_fail(sim, SIM_ONE_LEADER,
                  "two leaders in term %" PRIu64 ": %s and the server in slot %d", term,
                  server->name, (int)(sim->leaders[term] & 0xff) - 1);
@@ -289,7 +289,7 @@ static void check_commit(struct sim_server *server)
         const struct sim_server *other = sim_by_id(server->sim, member->id);
         have += member->role == TT_ROLE_VOTER && other &&
                 (sim_disk_has_shadow(&other->durable, commit, term) ||
-                 (other->copy.forgetful && commit <= other->copy.confirmed));
+                 (other->copy.is_stale && commit <= other->copy.acked_index));
     }
     if (2 * have <= tt_membership_voter_count(&node->membership)) {
         sim_fail(server->sim, SIM_COMMIT_STORED,
@@ -378,7 +378,7 @@ enum {
 
 /* Decodes the leading varint fields 1 to 3 of a message body into `values`, indexed by their field
  * numbers in proto/peer.proto. */
-static void numbers(struct tt_str body, uint64_t values[4])
+static void decode_varints(struct tt_str body, uint64_t values[4])
 {
     for (unsigned i = 0; i < 3 && body.len > 0; i++) {
         uint64_t tag = varint(&body);
@@ -389,7 +389,7 @@ static void numbers(struct tt_str body, uint64_t values[4])
     }
 }
 
-static bool speaks_early(const struct sim_shadow *durable, uint64_t field, const uint64_t values[4],
+static bool is_sent_early(const struct sim_shadow *durable, uint64_t field, const uint64_t values[4],
                          uint64_t to_id)
 {
     if (field != RESULT) {
@@ -400,14 +400,14 @@ static bool speaks_early(const struct sim_shadow *durable, uint64_t field, const
            (durable->term < values[1] || (durable->term == values[1] && durable->vote != to_id));
 }
 
-static void note_agreement(struct sim_server *from, uint64_t to_id, uint64_t field,
+static void record_election_frame(struct sim_server *from, uint64_t to_id, uint64_t field,
                            const uint64_t values[4])
 {
     const struct sim_server *to = sim_by_id(from->sim, to_id);
     if (to && field == RESULT && values[2] != 0 && values[3] != 0) {
-        sim_conduct_agreed(from, to, values[1]);
+        sim_conduct_pre_vote(from, to, values[1]);
     } else if (to && field == TIMEOUT_NOW) {
-        sim_conduct_handed(from->sim, to, values[1]);
+        sim_conduct_transfer(from->sim, to, values[1]);
     }
 }
 
@@ -423,9 +423,9 @@ void sim_check_frame(struct sim_server *from, uint64_t to_id, const struct tt_by
     }
     (void)varint(&rest); /* body size */
     uint64_t values[4] = {0};
-    numbers(rest, values);
-    note_agreement(from, to_id, field, values);
-    if (speaks_early(&from->durable, field, values, to_id)) {
+    decode_varints(rest, values);
+    record_election_frame(from, to_id, field, values);
+    if (is_sent_early(&from->durable, field, values, to_id)) {
         sim_fail(from->sim, SIM_SPEAKS_LATE,
                  "%s sends term %" PRIu64 " before it is durable (durable term %" PRIu64 ")", from->name,
                  values[1], from->durable.term);
@@ -444,10 +444,10 @@ static void check_entries(struct sim_server *server, const struct tt_node_disk *
             i <= memory->snapshot_index) {
             return; /* a truncation or install was in progress */
         }
-        bool there = i <= disk->snapshot.index ||
+        bool present = i <= disk->snapshot.index ||
                      (i <= last && i >= disk->first_index &&
                       disk->entries[i - disk->first_index].term == durable->terms[i]);
-        if (!there) {
+        if (!present) {
             sim_fail(server->sim, SIM_KEPT, "%s lost the durable entry %" PRIu64 ", term %" PRIu64,
                      server->name, i, durable->terms[i]);
             return;
@@ -458,8 +458,8 @@ static void check_entries(struct sim_server *server, const struct tt_node_disk *
 void sim_check_restart(struct sim_server *server, const struct tt_node_disk *disk)
 {
     const struct sim_shadow *durable = &server->durable;
-    if (server->copy.put_back) {
-        server->copy.put_back = false; /* state was lost deliberately */
+    if (server->copy.just_restored) {
+        server->copy.just_restored = false; /* state was lost deliberately */
         sim_shadow_load(&server->durable, disk);
         sim_shadow_load(&server->memory_log, disk);
         return;

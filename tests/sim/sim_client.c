@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum { OPS_PER_BURST = 64, TRIES_MAX = 4, TIMEOUT_MS = 3000, TIMEOUT_MS_LONG = 40000 };
-enum { ANSWER_CHECK_MS = 5000, ANSWER_MS_MAX = 60000 };
+enum { RESPONSE_CHECK_MS = 5000, RESPONSE_MS_MAX = 60000 };
 
 enum op_use { USE_FREE, USE_WRITE, USE_READ, USE_COMPACT };
 
@@ -19,13 +19,13 @@ struct sim_op {
     struct tt_read_op read;
     enum op_use use;
     int server;              /* slot that is handling it, or -1 */
-    uint64_t given_us;       /* time of submission */
+    uint64_t submitted_us;       /* time of submission */
     int client;              /* -1 if part of a burst */
     uint64_t floor_revision; /* highest acknowledged when it began */
     uint64_t value;          /* sequence number of its unique value */
     uint64_t key;
     bool deletes;
-    bool identified; /* has a request ID, so it can be retried */
+    bool has_request_id; /* has a request ID, so it can be retried */
     unsigned tries;
 };
 
@@ -34,8 +34,8 @@ enum { OPS_MAX = SIM_CLIENTS_MAX + 4 * OPS_PER_BURST };
 struct sim_client {
     struct sim_op ops[OPS_MAX];
     uint64_t think_ms; /* maximum delay between a client's operations */
-    bool calm;
-    bool proven[SIM_SERVERS_MAX]; /* server completed a write since healing began */
+    bool throttled;
+    bool write_succeeded[SIM_SERVERS_MAX]; /* server completed a write since healing began */
 };
 
 static void client_step(struct sim *sim, struct sim_event *event);
@@ -48,7 +48,7 @@ static void next_step(struct sim *sim, int client, uint64_t delay_us)
 
 static uint64_t think_us(struct sim *sim)
 {
-    return sim->clients->calm ? sim_between(sim, 100, 400) * SIM_MS
+    return sim->clients->throttled ? sim_between(sim, 100, 400) * SIM_MS
                               : sim_between(sim, 0, sim->clients->think_ms) * SIM_MS;
 }
 
@@ -72,7 +72,7 @@ static struct tt_bytes *encode(struct sim *sim, const struct sim_op *op)
         .op_count = 1,
         .actor = TT_STR("spiffe://simulated/user/client"),
         .verb = TT_STR("update"),
-        .request_id = op->identified ? tt_str(request, (size_t)request_size) : TT_STR_NONE,
+        .request_id = op->has_request_id ? tt_str(request, (size_t)request_size) : TT_STR_NONE,
     };
     struct tt_bytes *command = NULL;
     int r = tt_txn_encode(&txn, &command, NULL);
@@ -97,12 +97,12 @@ static void propose_done(struct tt_propose_op *propose);
 /* Submits a write through the interface that the production API threads use. */
 static void propose(struct sim_server *server, struct sim_op *op)
 {
-    struct tt_proposer *door = &server->core.proposer;
+    struct tt_proposer *proposer = &server->core.proposer;
     op->propose.deadline_ms = local_deadline_ms(server, write_timeout_ms(server->sim));
     op->propose.reply = server->api_box;
     op->propose.done = propose_done;
     op->propose.ctx = op;
-    int r = door->propose(door, &op->propose);
+    int r = proposer->propose(proposer, &op->propose);
     TT_ASSERT(r == 0); /* mailbox capacity exceeds OPS_MAX */
 }
 
@@ -120,7 +120,7 @@ static void send_to(struct sim *sim, struct sim_op *op, struct sim_server *serve
                     void (*arrives)(struct sim *sim, struct sim_event *event))
 {
     op->server = server->slot;
-    op->given_us = sim->now_us;
+    op->submitted_us = sim->now_us;
     struct sim_event event = {
         .run = arrives, .server = server->slot, .a = (uint64_t)(op - sim->clients->ops)};
     sim_schedule(sim, sim_between(sim, 20, 500), event);
@@ -133,7 +133,7 @@ static void begin_write(struct sim *sim, struct sim_op *op, struct sim_server *s
     op->value = ++sim->value_count;
     op->key = tt_rng_below(&sim->rng, SIM_KEYS);
     op->deletes = tt_rng_chance(&sim->rng, 0.1);
-    op->identified = tt_rng_chance(&sim->rng, 0.3);
+    op->has_request_id = tt_rng_chance(&sim->rng, 0.3);
     op->tries = 1;
     send_to(sim, op, server, write_arrives);
 }
@@ -149,8 +149,8 @@ static void read_arrives(struct sim *sim, struct sim_event *event)
     op->read.reply = server->api_box;
     op->read.done = read_done;
     op->read.ctx = op;
-    struct tt_cluster *door = &server->core.cluster;
-    int r = door->read_index(door, &op->read);
+    struct tt_cluster *cluster = &server->core.cluster;
+    int r = cluster->read_index(cluster, &op->read);
     TT_ASSERT(r == 0); /* mailbox capacity exceeds OPS_MAX */
 }
 
@@ -193,8 +193,8 @@ static void complete(struct sim *sim, uint64_t revision)
 static void check_written(struct sim *sim, const struct sim_op *op)
 {
     const struct tt_propose_op *propose = &op->propose;
-    bool nothing = op->deletes && propose->revision_last == 0; /* the key did not exist */
-    if (nothing) {
+    bool is_noop = op->deletes && propose->revision_last == 0; /* the key did not exist */
+    if (is_noop) {
         return;
     }
     if (propose->revision_first == 0 || propose->revision_last > sim->change_count) {
@@ -226,9 +226,9 @@ static void retry_event(struct sim *sim, struct sim_event *event)
 
 /* Handles an unknown outcome: retries with the same request ID if possible, and otherwise abandons
  * the operation. */
-static void unknown(struct sim *sim, struct sim_op *op)
+static void retry_or_abandon(struct sim *sim, struct sim_op *op)
 {
-    if (op->use == USE_WRITE && op->identified && op->tries < TRIES_MAX) {
+    if (op->use == USE_WRITE && op->has_request_id && op->tries < TRIES_MAX) {
         op->tries++;
         op->server = -1;
         struct sim_event event = {
@@ -250,15 +250,15 @@ static void propose_done(struct tt_propose_op *propose)
     TT_ASSERT(op->use == USE_WRITE || op->use == USE_COMPACT);
     if (propose->code == 0 && op->use == USE_WRITE) {
         check_written(sim, op);
-        sim->clients->proven[server->slot] = true;
+        sim->clients->write_succeeded[server->slot] = true;
     } else if (propose->code == TT_EBADREQUEST || propose->code == TT_EINTERNAL) {
         sim_fail(sim, SIM_NO_BUG_TOLD, "a write failed with %s", tt_err_name(propose->code));
     } else if (propose->code == TT_ETIMEOUT) {
         sim->unknown_count += op->use == USE_WRITE;
-        unknown(sim, op);
+        retry_or_abandon(sim, op);
         return;
     } else if (op->use == USE_WRITE && op->tries == 1) {
-        sim_once_refused(sim, op->value);
+        sim_once_rejected(sim, op->value);
     }
     op_free(sim, op);
 }
@@ -297,30 +297,30 @@ static void read_done(struct tt_read_op *read)
 
 /* Checks periodically that every request gets a response, at the latest by its deadline or when a
  * paused server resumes. */
-static void check_answered(struct sim *sim, struct sim_event *event)
+static void check_responses(struct sim *sim, struct sim_event *event)
 {
     for (size_t i = 0; i < OPS_MAX; i++) {
         const struct sim_op *op = &sim->clients->ops[i];
         if (op->use != USE_FREE && op->server >= 0 &&
-            sim->now_us - op->given_us > ANSWER_MS_MAX * SIM_MS) {
+            sim->now_us - op->submitted_us > RESPONSE_MS_MAX * SIM_MS) {
             sim_fail(sim, SIM_ANSWERED, "%s has not responded to a %s for %" PRIu64 " s",
                      sim->servers[op->server].name, op->use == USE_READ ? "read" : "write",
-                     (sim->now_us - op->given_us) / 1000000);
+                     (sim->now_us - op->submitted_us) / 1000000);
         }
     }
-    sim_schedule(sim, ANSWER_CHECK_MS * SIM_MS, *event);
+    sim_schedule(sim, RESPONSE_CHECK_MS * SIM_MS, *event);
 }
 
-void sim_client_server_gone(struct sim_server *server)
+void sim_client_server_down(struct sim_server *server)
 {
     struct sim *sim = server->sim;
     for (size_t i = 0; sim->clients && i < OPS_MAX; i++) {
         struct sim_op *op = &sim->clients->ops[i];
         if (op->use != USE_FREE && op->server == server->slot) {
-            unknown(sim, op);
+            retry_or_abandon(sim, op);
         }
     }
-    sim_admin_server_gone(server);
+    sim_admin_server_down(server);
 }
 
 void sim_client_burst(struct sim *sim, struct sim_server *server)
@@ -349,7 +349,7 @@ void sim_client_compact(struct sim *sim, struct sim_server *server)
         op->server = server->slot;
         op->propose.command =
             tt_command_compact(sim->completed_revision - tt_rng_below(&sim->rng, 10));
-        op->given_us = sim->now_us;
+        op->submitted_us = sim->now_us;
         propose(server, op);
         return;
     }
@@ -370,13 +370,13 @@ bool sim_client_write_through(struct sim *sim, struct sim_server *server)
 
 bool sim_client_write_through_ok(const struct sim *sim, const struct sim_server *server)
 {
-    return sim->clients->proven[server->slot];
+    return sim->clients->write_succeeded[server->slot];
 }
 
-void sim_clients_calm(struct sim *sim)
+void sim_clients_throttle(struct sim *sim)
 {
-    sim->clients->calm = true;
-    memset(sim->clients->proven, 0, sizeof sim->clients->proven);
+    sim->clients->throttled = true;
+    memset(sim->clients->write_succeeded, 0, sizeof sim->clients->write_succeeded);
 }
 
 void sim_clients_init(struct sim *sim)
@@ -387,8 +387,8 @@ void sim_clients_init(struct sim *sim)
     for (size_t i = 0; i < OPS_MAX; i++) {
         sim->clients->ops[i].sim = sim;
     }
-    struct sim_event event = {.run = check_answered, .server = -1};
-    sim_schedule(sim, ANSWER_CHECK_MS * SIM_MS, event);
+    struct sim_event event = {.run = check_responses, .server = -1};
+    sim_schedule(sim, RESPONSE_CHECK_MS * SIM_MS, event);
     for (size_t i = 0; i < count; i++) {
         next_step(sim, (int)i, think_us(sim));
     }

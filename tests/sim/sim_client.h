@@ -14,8 +14,8 @@
 
 void sim_clients_init(struct sim *sim);
 void sim_clients_fini(struct sim *sim);
-void sim_clients_calm(struct sim *sim);                 /* reduces the load for the healing phase */
-void sim_client_server_gone(struct sim_server *server); /* abandons its pending operations */
+void sim_clients_throttle(struct sim *sim);                 /* reduces the load for the healing phase */
+void sim_client_server_down(struct sim_server *server); /* abandons its pending operations */
 void sim_client_burst(struct sim *sim, struct sim_server *server);
 void sim_client_compact(struct sim *sim, struct sim_server *server);
 bool sim_client_write_through(struct sim *sim, struct sim_server *server); /* starts a write; the next function reports success */
@@ -27,6 +27,6 @@ void sim_admin_change(struct sim *sim); /* add, promote or remove */
 void sim_admin_transfer(struct sim *sim);
 void sim_admin_snapshot(struct sim *sim);
 void sim_admin_introduce(struct sim_server *server); /* call periodically */
-void sim_admin_server_gone(struct sim_server *server);
+void sim_admin_server_down(struct sim_server *server);
 
 #endif

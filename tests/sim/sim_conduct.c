@@ -13,9 +13,9 @@
 
 struct candidate {
     uint64_t id;                      /* server ID, because slots are reused */
-    uint64_t begun_term;              /* term of its current candidacy, or 0 */
-    uint64_t handed_term;             /* newest term whose leader transferred to it */
-    uint64_t agreed[SIM_SERVERS_MAX]; /* by slot: newest term with a granted pre-vote */
+    uint64_t candidacy_term;              /* term of its current candidacy, or 0 */
+    uint64_t transfer_term;             /* newest term whose leader transferred to it */
+    uint64_t pre_votes[SIM_SERVERS_MAX]; /* by slot: newest term with a granted pre-vote */
 };
 struct sim_conduct {
     struct candidate candidates[SIM_SERVERS_MAX]; /* by slot */
@@ -33,29 +33,29 @@ static struct candidate *candidate_of(struct sim *sim, const struct sim_server *
     return candidate;
 }
 
-void sim_conduct_agreed(struct sim_server *from, const struct sim_server *to, uint64_t term)
+void sim_conduct_pre_vote(struct sim_server *from, const struct sim_server *to, uint64_t term)
 {
-    uint64_t *agreed = &candidate_of(from->sim, to)->agreed[from->slot];
-    *agreed = tt_u64_max(*agreed, term);
+    uint64_t *granted_term = &candidate_of(from->sim, to)->pre_votes[from->slot];
+    *granted_term = tt_u64_max(*granted_term, term);
 }
 
-void sim_conduct_handed(struct sim *sim, const struct sim_server *to, uint64_t term)
+void sim_conduct_transfer(struct sim *sim, const struct sim_server *to, uint64_t term)
 {
     struct candidate *candidate = candidate_of(sim, to);
-    candidate->handed_term = tt_u64_max(candidate->handed_term, term);
+    candidate->transfer_term = tt_u64_max(candidate->transfer_term, term);
 }
 
-static bool is_agreed(struct sim_server *server, uint64_t term)
+static bool may_start_term(struct sim_server *server, uint64_t term)
 {
     const struct candidate *candidate = candidate_of(server->sim, server);
     const struct tt_membership *members = &server->node->membership;
-    size_t agreed = 0;
+    size_t granted = 0;
     for (size_t i = 0; i < members->count; i++) {
         const struct sim_server *voter = sim_by_id(server->sim, members->members[i].id);
-        agreed += members->members[i].role == TT_ROLE_VOTER && voter &&
-                  (voter == server || candidate->agreed[voter->slot] + 1 >= term);
+        granted += members->members[i].role == TT_ROLE_VOTER && voter &&
+                  (voter == server || candidate->pre_votes[voter->slot] + 1 >= term);
     }
-    return candidate->handed_term + 1 >= term || 2 * agreed > tt_membership_voter_count(members);
+    return candidate->transfer_term + 1 >= term || 2 * granted > tt_membership_voter_count(members);
 }
 
 static bool follows(const struct sim_server *server, const struct sim_server *leader)
@@ -95,9 +95,9 @@ void sim_conduct_hard_state(struct sim_server *server, const struct tt_wal_req *
         return;
     }
     struct candidate *candidate = candidate_of(sim, server);
-    bool goes_on = candidate->begun_term != 0 && candidate->begun_term + 1 == req->term;
-    if (goes_on || is_agreed(server, req->term)) {
-        candidate->begun_term = req->term;
+    bool continues = candidate->candidacy_term != 0 && candidate->candidacy_term + 1 == req->term;
+    if (continues || may_start_term(server, req->term)) {
+        candidate->candidacy_term = req->term;
         return;
     }
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
@@ -137,12 +137,12 @@ void sim_conduct_snapshot(struct sim_server *server, const struct tt_node_snapsh
 void sim_conduct_turn(struct sim_server *server)
 {
     if (raft_state(&server->node->raft) != RAFT_CANDIDATE) {
-        candidate_of(server->sim, server)->begun_term = 0;
+        candidate_of(server->sim, server)->candidacy_term = 0;
     }
     for (size_t i = 0; i < NODE_PEERS_MAX; i++) {
         const struct node_peer *peer = &server->node->peers[i];
         if (peer->stream.state == STREAM_OFFERED &&
-            (peer->stream.begun > 0 || peer->stream.offset > 0)) {
+            (peer->stream.start_count > 0 || peer->stream.offset > 0)) {
             sim_fail(server->sim, SIM_ONE_STREAM,
                      "%s offers snapshot %" PRIu64 " to %" PRIu64 " while chunks are in transit",
                      server->name, peer->stream.snapshot->index, peer->id);

@@ -8,7 +8,7 @@
  * rot, this fault affects one member at a time, while all others are caught up. */
 #include "tests/sim/sim.h"
 
-static struct sim_server *copied_one(struct sim *sim)
+static struct sim_server *find_copied_server(struct sim *sim)
 {
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
         if (sim->servers[i].used && sim->servers[i].copy.disk) {
@@ -45,16 +45,16 @@ static void take_copy(struct sim_server *server)
               (unsigned long long)log->last_index);
 }
 
-static void put_back(struct sim *sim, struct sim_server *server)
+static void restore_copy(struct sim *sim, struct sim_server *server)
 {
     sim->faults[SIM_OLD_DISK]++;
     sim_trace(sim, "%s: disk reverted to the older copy", server->name);
-    server->copy.confirmed = server->durable.last_index;
+    server->copy.acked_index = server->durable.last_index;
     sim_server_crash(server, sim_between(sim, 10, 3000));
     tt_disk_memory_free(server->memory);
     server->memory = TT_TAKE(server->copy.disk);
-    server->copy.put_back = true;
-    server->copy.forgetful = true;
+    server->copy.just_restored = true;
+    server->copy.is_stale = true;
 }
 
 void sim_copy_step(struct sim *sim)
@@ -63,22 +63,22 @@ void sim_copy_step(struct sim *sim)
     if (bug && (bug->unseen & SIM_BY(FORGETFUL)) != 0) {
         return; /* the member would never be stopped */
     }
-    struct sim_server *server = copied_one(sim);
-    const struct tt_membership *members = server ? sim_rot_whole(sim) : NULL;
+    struct sim_server *server = find_copied_server(sim);
+    const struct tt_membership *members = server ? sim_rot_healthy_members(sim) : NULL;
     if (members && tt_membership_get(members, server->id) && is_outdated(sim, server, members)) {
-        put_back(sim, server);
+        restore_copy(sim, server);
     } else if (!server && tt_rng_chance(&sim->rng, 0.1)) {
         server = sim_pick(sim);
-        if (server && !server->rotten) {
+        if (server && !server->corrupted) {
             take_copy(server);
         }
     }
 }
 
-bool sim_copy_lives(const struct sim *sim)
+bool sim_copy_is_undetected(const struct sim *sim)
 {
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
-        if (sim->servers[i].used && sim->servers[i].copy.forgetful && !sim->servers[i].refused) {
+        if (sim->servers[i].used && sim->servers[i].copy.is_stale && !sim->servers[i].quarantined) {
             return true;
         }
     }

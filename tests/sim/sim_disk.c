@@ -129,7 +129,7 @@ static void synced(struct sim *sim, struct sim_event *event)
     }
 }
 
-static void to_batch(struct sim_server *server, struct tt_wal_req *req)
+static void add_to_batch(struct sim_server *server, struct tt_wal_req *req)
 {
     server->log_first = req->msg.next;
     if (!server->log_first) {
@@ -146,7 +146,7 @@ static bool lost_vote(const struct sim_server *server, const struct tt_wal_req *
     return bug && bug->lose_vote && req->op == TT_WAL_OP_HARD_STATE;
 }
 
-static bool to_wal(struct sim_server *server, struct tt_wal_req *req)
+static bool stage_request(struct sim_server *server, struct tt_wal_req *req)
 {
     const struct sim_bug *bug = server->sim->options.bug;
     if (!bug || !bug->forget_vote || req->op != TT_WAL_OP_HARD_STATE) {
@@ -169,15 +169,15 @@ static bool stage(struct sim_server *server)
         if (req->op == TT_WAL_OP_READ) {
             if (!staged) {
                 tt_wal_req_read(server->wal, req);
-                to_batch(server, req);
+                add_to_batch(server, req);
             }
             return true;
         }
-        if (!lost_vote(server, req) && !to_wal(server, req)) {
+        if (!lost_vote(server, req) && !stage_request(server, req)) {
             return true; /* the batch is full */
         }
         staged = true;
-        to_batch(server, req);
+        add_to_batch(server, req);
     }
     return staged;
 }

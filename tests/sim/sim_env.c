@@ -30,10 +30,10 @@ static void api_wake(void *ctx)
 {
     struct sim_server *server = ctx;
     struct sim *sim = server->sim;
-    uint64_t dice = tt_rng_below(&sim->rng, 1000);
-    uint64_t most = dice < 3 ? 15000 * SIM_MS : dice < 50 ? 50 * SIM_MS : 200;
+    uint64_t roll = tt_rng_below(&sim->rng, 1000);
+    uint64_t max_delay_us = roll < 3 ? 15000 * SIM_MS : roll < 50 ? 50 * SIM_MS : 200;
     struct sim_event event = {.run = api_wakes, .server = server->slot};
-    sim_schedule(sim, sim_between(sim, 5, sim->healing ? 200 : most), event);
+    sim_schedule(sim, sim_between(sim, 5, sim->healing ? 200 : max_delay_us), event);
 }
 
 /* Sends a copy of the frame, as a real network would. */
@@ -72,10 +72,10 @@ static void fault(void *ctx, const struct tt_err *err)
     char text[256];
     (void)tt_err_format(err, text, sizeof text);
     sim_trace(server->sim, "%s faulted: %s", server->name, text);
-    if (server->copy.forgetful) {
-        server->refused = true; /* expected for a stale disk */
+    if (server->copy.is_stale) {
+        server->quarantined = true; /* expected for a stale disk */
         server->removed = true;
-        server->sim->refused_count++;
+        server->sim->quarantined_count++;
     } else if (!server->fault_expected) {
         sim_fail(server->sim, SIM_STAYS_UP, "server %s stopped itself: %s", server->name, text);
     }
@@ -96,7 +96,7 @@ static void work_event(struct sim *sim, struct sim_event *event)
     memcpy(&work, &event->a, sizeof work);
     work->work(work);
     work->msg.run = work_done;
-    int r = tt_mailbox_post_answer(work->reply, &work->msg);
+    int r = tt_mailbox_post_response(work->reply, &work->msg);
     TT_ASSERT(r == 0); /* the mailbox is open while the server runs */
 }
 
@@ -125,7 +125,7 @@ struct replica_env sim_env(struct sim_server *server)
     return (struct replica_env){.disk = &server->disk,
                                 .log_segment_size = TT_WAL_SEGMENT_SIZE_MIN,
                                 .log_id = server->id,
-                                .snapshot_piece_size = 1u << sim_between(sim, 10, 13),
+                                .snapshot_chunk_size = 1u << sim_between(sim, 10, 13),
                                 .box = server->core_box,
                                 .send = send_frame,
                                 .set_timer = set_timer,
@@ -142,7 +142,7 @@ void sim_env_open(struct sim_server *server)
     server->api_box = tt_mailbox_new(1 << 16, api_wake, server);
 }
 
-static void box_end(struct tt_mailbox *box)
+static void close_mailbox(struct tt_mailbox *box)
 {
     tt_mailbox_close(box);
     (void)tt_mailbox_drain(box);
@@ -153,6 +153,6 @@ void sim_env_close(struct sim_server *server)
 {
     TT_ASSERT(!server->running); /* the drained messages have no visible effect */
     server->core.stopping = true;
-    box_end(TT_TAKE(server->core_box));
-    box_end(TT_TAKE(server->api_box));
+    close_mailbox(TT_TAKE(server->core_box));
+    close_mailbox(TT_TAKE(server->api_box));
 }

@@ -24,7 +24,7 @@ enum sim_fault {
     SIM_BURST,
     SIM_LAG,
     SIM_DISK_FULL,
-    SIM_TAKEN_FOR_GONE,
+    SIM_FALSE_DOWN,
     SIM_ROT,
     SIM_OLD_DISK,
     SIM_FRAME_DROPPED, /* first per-frame fault; counted separately */

@@ -13,7 +13,7 @@ static void print_expected(const struct sim_bug *bug)
 {
     const char *separator = "";
     for (unsigned i = 1; i < SIM_INVARIANT_COUNT; i++) {
-        if ((bug->by & UINT64_C(1) << i) != 0) {
+        if ((bug->detected_by & UINT64_C(1) << i) != 0) {
             printf("%s%s", separator, sim_invariant_text(i));
             separator = "; ";
         }
@@ -39,10 +39,10 @@ static bool find(const struct sim_options *options, size_t jobs)
         return false;
     }
     printf("%-22s %4" PRIu64 " %5.1f s  %s\n", bug->name, total.first_failed, seconds,
-           sim_invariant_text(first->broken));
-    if ((bug->by & UINT64_C(1) << first->broken) == 0) {
+           sim_invariant_text(first->violated));
+    if ((bug->detected_by & UINT64_C(1) << first->violated) == 0) {
         printf("  FOUND BY ANOTHER INVARIANT: %s\n  planted: %s; expected: ", first->text,
-               bug->what);
+               bug->description);
         print_expected(bug);
         return false;
     }

@@ -43,7 +43,7 @@
     X(ALIVE, "the process does not crash")
 
 enum sim_invariant {
-    SIM_NOTHING_BROKEN,
+    SIM_NO_VIOLATION,
 #define SIM_INVARIANT_ENUM(name, text) SIM_##name,
     SIM_INVARIANTS(SIM_INVARIANT_ENUM)
 #undef SIM_INVARIANT_ENUM
@@ -55,6 +55,6 @@ _Static_assert(SIM_INVARIANT_COUNT <= 64, "invariant sets are 64-bit masks");
 
 struct sim;
 const char *sim_invariant_text(enum sim_invariant invariant);
-void sim_fail(struct sim *sim, enum sim_invariant broken, const char *fmt, ...) TT_PRINTF(3, 4);
+void sim_fail(struct sim *sim, enum sim_invariant violated, const char *fmt, ...) TT_PRINTF(3, 4);
 
 #endif

@@ -15,7 +15,7 @@
 #include "tests/sim/sim_nemesis.h"
 #include "tests/sim/sim_run.h"
 
-enum { FILL_STEPS = 24, FILL_STEP_MS = 400, WHOLE_STEPS = 40, FILES_MAX = 64, SEEDS_PER_CELL = 6 };
+enum { FILL_STEPS = 24, FILL_STEP_MS = 400, CATCH_UP_STEPS = 40, FILES_MAX = 64, SEEDS_PER_CELL = 6 };
 
 enum file_kind {
     FILE_SEGMENT_FIRST,
@@ -197,7 +197,7 @@ static struct tt_disk_memory *fill(struct sim *sim, struct sim_server *victim)
             old = tt_disk_memory_clone(victim->memory);
         }
     }
-    for (int i = 0; i < WHOLE_STEPS && !sim->failed && !sim_rot_whole(sim); i++) {
+    for (int i = 0; i < CATCH_UP_STEPS && !sim->failed && !sim_rot_healthy_members(sim); i++) {
         sim_run(sim, sim->now_us + FILL_STEP_MS * SIM_MS);
     }
     return old;
@@ -209,7 +209,7 @@ static void run_cell(const struct cell *cell, uint64_t seed, struct sim_report *
     const struct sim_options options = {.seed = seed, .voter_count = 3};
     struct sim *sim = sim_begin(&options);
     struct sim_server *victim = &sim->servers[seed % 3];
-    sim->rots = true;
+    sim->has_bit_rot = true;
     struct tt_disk_memory *old = fill(sim, victim);
     *ret_done = false;
     if (!sim->failed && victim->running) {
@@ -217,7 +217,7 @@ static void run_cell(const struct cell *cell, uint64_t seed, struct sim_report *
         TT_ASSERT(r == 0);
         sim_server_stop(victim, UINT32_MAX);
         *ret_done = apply_damage(victim->memory, old, cell);
-        victim->rotten = true;
+        victim->corrupted = true;
         victim->fault_expected = true;
         sim_server_start(victim);
         sim_run(sim, sim->now_us + 2000 * SIM_MS);
@@ -230,9 +230,9 @@ static void run_cell(const struct cell *cell, uint64_t seed, struct sim_report *
 struct sums {
     uint64_t cells;
     uint64_t failed;
-    uint64_t refused[FILE_KINDS][DAMAGE_KINDS];
+    uint64_t quarantined[FILE_KINDS][DAMAGE_KINDS];
     uint64_t intact[FILE_KINDS][DAMAGE_KINDS];
-    uint64_t nothing[FILE_KINDS][DAMAGE_KINDS];
+    uint64_t skipped[FILE_KINDS][DAMAGE_KINDS];
 };
 
 static void try_cell(const struct cell *cell, uint64_t seed, struct sums *sums)
@@ -241,9 +241,9 @@ static void try_cell(const struct cell *cell, uint64_t seed, struct sums *sums)
     bool done = false;
     run_cell(cell, seed, &report, &done);
     sums->cells++;
-    uint64_t(*sum)[DAMAGE_KINDS] = sums->nothing;
+    uint64_t(*sum)[DAMAGE_KINDS] = sums->skipped;
     if (done) {
-        sum = report.refused_count > 0 ? sums->refused : sums->intact;
+        sum = report.quarantined_count > 0 ? sums->quarantined : sums->intact;
     }
     sum[cell->file][cell->damage]++;
     if (report.failed) {
@@ -256,7 +256,7 @@ static void try_cell(const struct cell *cell, uint64_t seed, struct sums *sums)
 
 /* Reports whether this damage must prevent a start in at least one case. A matrix in which no start
  * ever fails would prove nothing. */
-static bool must_refuse(enum file_kind file, enum damage_kind damage)
+static bool must_quarantine(enum file_kind file, enum damage_kind damage)
 {
     bool log = file == FILE_SEGMENT_FIRST || file == FILE_SEGMENT_MIDDLE;
     return damage != DAMAGE_STALE && (log || file == FILE_SEGMENT_LAST || file == FILE_IDENTITY) &&
@@ -276,10 +276,10 @@ int sim_matrix(void)
     for (unsigned file = 0; file < FILE_KINDS; file++) {
         for (unsigned damage = 0; damage < DAMAGE_KINDS; damage++) {
             printf("%-16s %-10s refused %llu, intact %llu, nothing there %llu\n", FILE_NAMES[file],
-                   DAMAGE_NAMES[damage], (unsigned long long)sums.refused[file][damage],
+                   DAMAGE_NAMES[damage], (unsigned long long)sums.quarantined[file][damage],
                    (unsigned long long)sums.intact[file][damage],
-                   (unsigned long long)sums.nothing[file][damage]);
-            if (must_refuse(file, damage) && sums.refused[file][damage] == 0) {
+                   (unsigned long long)sums.skipped[file][damage]);
+            if (must_quarantine(file, damage) && sums.quarantined[file][damage] == 0) {
                 printf("VIOLATION this damage was never detected\n");
                 sums.failed++;
             }

@@ -83,7 +83,7 @@ static void slow_disk(struct sim *sim, struct sim_server *server)
     server->sync_us = sim_between(sim, 1, tt_rng_chance(&sim->rng, 0.5) ? 10 : 600) * SIM_MS;
 }
 
-static void stall_over(struct sim *sim, struct sim_event *event)
+static void end_stall(struct sim *sim, struct sim_event *event)
 {
     sim->servers[event->a].sync_us = 2 * SIM_MS;
 }
@@ -93,7 +93,7 @@ static void stall_disk(struct sim *sim, struct sim_server *server)
 {
     sim->faults[SIM_SLOW_DISK]++;
     server->sync_us = sim_between(sim, 600, 6000) * SIM_MS;
-    struct sim_event event = {.run = stall_over, .server = -1, .a = (uint64_t)server->slot};
+    struct sim_event event = {.run = end_stall, .server = -1, .a = (uint64_t)server->slot};
     sim_schedule(sim, sim_between(sim, 5, 50) * SIM_MS, event);
 }
 
@@ -149,19 +149,19 @@ static void lag(struct sim *sim, struct sim_server *server)
 {
     sim->faults[SIM_LAG]++;
     uint64_t for_ms = sim_between(sim, 5000, 40000);
-    bool deaf = tt_rng_chance(&sim->rng, 0.5);
-    if (deaf) {
+    bool inbound_only = tt_rng_chance(&sim->rng, 0.5);
+    if (inbound_only) {
         sim_client_burst(sim, server);
     }
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
-        if (!deaf) {
+        if (!inbound_only) {
             cut(sim, (size_t)server->slot, i, for_ms);
         }
         cut(sim, i, (size_t)server->slot, for_ms);
     }
 }
 
-static void space_back(struct sim *sim, struct sim_event *event)
+static void restore_space(struct sim *sim, struct sim_event *event)
 {
     tt_disk_memory_set_free_space(sim->servers[event->a].memory, SIM_SPACE);
 }
@@ -170,62 +170,62 @@ static void disk_full(struct sim *sim, struct sim_server *server)
 {
     sim->faults[SIM_DISK_FULL]++;
     tt_disk_memory_set_free_space(server->memory, sim_between(sim, 0, 300) << 20);
-    struct sim_event event = {.run = space_back, .server = -1, .a = (uint64_t)server->slot};
+    struct sim_event event = {.run = restore_space, .server = -1, .a = (uint64_t)server->slot};
     sim_schedule(sim, sim_between(sim, 1, 10000) * SIM_MS, event);
 }
 
-static void hit_server(struct sim *sim, uint64_t dice, struct sim_server *server)
+static void inject_server_fault(struct sim *sim, uint64_t roll, struct sim_server *server)
 {
-    if (dice < 8) {
+    if (roll < 8) {
         stop(sim, server);
-    } else if (dice < 20) {
+    } else if (roll < 20) {
         pause_one(sim, server);
-    } else if (dice < 32) {
+    } else if (roll < 32) {
         slow_disk(sim, server);
-    } else if (dice < 40) {
+    } else if (roll < 40) {
         disk_failure(sim, server);
-    } else if (dice < 46) {
+    } else if (roll < 46) {
         clock_jump(sim, server);
-    } else if (dice < 52) {
+    } else if (roll < 52) {
         sim->faults[SIM_COMPACTION]++;
         sim_client_compact(sim, server);
-    } else if (dice < 58) {
+    } else if (roll < 58) {
         sim->faults[SIM_BURST]++;
         sim_client_burst(sim, server);
-    } else if (dice < 62) {
+    } else if (roll < 62) {
         lag(sim, server);
     } else {
         disk_full(sim, server);
     }
 }
 
-static void hit(struct sim *sim)
+static void inject_fault(struct sim *sim)
 {
-    uint64_t dice = tt_rng_below(&sim->rng, 140);
+    uint64_t roll = tt_rng_below(&sim->rng, 140);
     struct sim_server *server = sim_pick(sim);
-    if (dice < 66) {
+    if (roll < 66) {
         if (server) {
-            hit_server(sim, dice, server);
+            inject_server_fault(sim, roll, server);
         }
-    } else if (dice < 80) {
+    } else if (roll < 80) {
         crash_several(sim);
-    } else if (dice < 90) {
+    } else if (roll < 90) {
         partition(sim);
-    } else if (dice < 96) {
+    } else if (roll < 96) {
         one_way_cut(sim);
-    } else if (dice < 104) {
+    } else if (roll < 104) {
         isolate_leader(sim);
-    } else if (dice < 112) {
+    } else if (roll < 112) {
         net_quality(sim);
-    } else if (dice < 126) {
-        sim->rots ? sim_rot_step(sim) : sim_admin_change(sim);
-    } else if (dice < 131) {
+    } else if (roll < 126) {
+        sim->has_bit_rot ? sim_rot_step(sim) : sim_admin_change(sim);
+    } else if (roll < 131) {
         sim_admin_transfer(sim);
-    } else if (dice < 136) {
+    } else if (roll < 136) {
         sim_admin_snapshot(sim);
     } else if (server) {
-        sim->faults[SIM_TAKEN_FOR_GONE]++;
-        sim_net_gone(server); /* the server is actually running */
+        sim->faults[SIM_FALSE_DOWN]++;
+        sim_net_report_down(server); /* the server is actually running */
     }
 }
 
@@ -235,8 +235,8 @@ static void nemesis_step(struct sim *sim, struct sim_event *event)
     if (sim->healing) {
         return;
     }
-    hit(sim);
-    if (sim->rots) {
+    inject_fault(sim);
+    if (sim->has_bit_rot) {
         sim_copy_step(sim);
     }
     struct sim_event next = {.run = nemesis_step, .server = -1};
@@ -272,7 +272,7 @@ static void end_faults(struct sim *sim)
             sim_server_crash(server, 100); /* the disk may have failed without the log noticing */
         }
     }
-    sim_clients_calm(sim);
+    sim_clients_throttle(sim);
 }
 
 /* Reports whether every member accepts writes again and has caught up. */
@@ -354,14 +354,14 @@ static void trace_servers(struct sim *sim)
 void sim_nemesis_heal(struct sim *sim)
 {
     end_faults(sim);
-    uint64_t end_us = sim->now_us + (sim->rots ? 2 : 1) * (uint64_t)SETTLE_MS * SIM_MS;
+    uint64_t end_us = sim->now_us + (sim->has_bit_rot ? 2 : 1) * (uint64_t)SETTLE_MS * SIM_MS;
     bool ok = false;
     while (!sim->failed && !ok && sim->now_us < end_us) {
         sim_run(sim, sim->now_us + SETTLE_STEP_MS * SIM_MS);
         sim_rot_heal(sim);
-        ok = settled(sim) && !sim_copy_lives(sim);
+        ok = settled(sim) && !sim_copy_is_undetected(sim);
     }
-    if (!ok && sim_copy_lives(sim)) {
+    if (!ok && sim_copy_is_undetected(sim)) {
         sim_fail(sim, SIM_FORGETFUL, "a member with a stale disk is still running");
     }
     if (!ok) {
@@ -394,7 +394,7 @@ const char *sim_fault_name(size_t fault)
         [SIM_BURST] = "burst",
         [SIM_LAG] = "long isolation",
         [SIM_DISK_FULL] = "full disk",
-        [SIM_TAKEN_FOR_GONE] = "falsely reported down",
+        [SIM_FALSE_DOWN] = "falsely reported down",
         [SIM_ROT] = "rotten disk",
         [SIM_OLD_DISK] = "older disk",
         [SIM_FRAME_DROPPED] = "frame dropped",

@@ -21,8 +21,8 @@ static uint64_t delay_us(struct sim *sim)
     if (tt_rng_chance(&sim->rng, sim->delay_chance)) {
         sim->faults[SIM_FRAME_DELAYED]++;
         /* Some delays outlast an election, so the sender may be leader again in a later term. */
-        uint64_t most_ms = tt_rng_chance(&sim->rng, 0.1) ? 4000 : 400;
-        delay += sim_between(sim, 1 * SIM_MS, most_ms * SIM_MS);
+        uint64_t max_ms = tt_rng_chance(&sim->rng, 0.1) ? 4000 : 400;
+        delay += sim_between(sim, 1 * SIM_MS, max_ms * SIM_MS);
     }
     return delay;
 }
@@ -39,19 +39,19 @@ static bool at_most_once(const struct tt_bytes *frame)
     return field == 11 || field == 13; /* Forward, Change */
 }
 
-static void miss(struct sim *sim, struct sim_event *event)
+static void report_peer_absent(struct sim *sim, struct sim_event *event)
 {
     struct sim_server *server = &sim->servers[event->server];
     server->dirty = true;
     tt_node_peer_absent(server->node, event->a);
 }
 
-void sim_net_gone(const struct sim_server *server)
+void sim_net_report_down(const struct sim_server *server)
 {
     struct sim *sim = server->sim;
     for (int i = 0; i < SIM_SERVERS_MAX; i++) {
         if (i != server->slot && sim->servers[i].running && tt_rng_chance(&sim->rng, 0.7)) {
-            struct sim_event event = {.run = miss, .server = i, .a = server->id};
+            struct sim_event event = {.run = report_peer_absent, .server = i, .a = server->id};
             sim_schedule(sim, sim_between(sim, 1, 80) * SIM_MS, event);
         }
     }

@@ -7,7 +7,7 @@
 
 struct sim_write {
     uint64_t revision; /* in the history; 0 if not applied */
-    bool refused;      /* rejected, so it must never be applied */
+    bool rejected;      /* rejected, so it must never be applied */
 };
 struct sim_once {
     struct sim_write *writes; /* indexed by value number */
@@ -52,7 +52,7 @@ void sim_once_changed(struct sim *sim, const struct tt_change *change)
         sim_fail(sim, SIM_ONCE,
                  "a write was applied twice: value %" PRIu64 " at revisions %" PRIu64 " and %" PRIu64,
                  value, write->revision, change->revision);
-    } else if (write->refused) {
+    } else if (write->rejected) {
         sim_fail(sim, SIM_REFUSED,
                  "a rejected write was applied: value %" PRIu64 " at revision %" PRIu64, value,
                  change->revision);
@@ -60,7 +60,7 @@ void sim_once_changed(struct sim *sim, const struct tt_change *change)
     write->revision = change->revision;
 }
 
-void sim_once_refused(struct sim *sim, uint64_t value)
+void sim_once_rejected(struct sim *sim, uint64_t value)
 {
     struct sim_write *write = write_of(sim, value);
     if (write->revision != 0) {
@@ -68,7 +68,7 @@ void sim_once_refused(struct sim *sim, uint64_t value)
                  "an applied write was rejected: value %" PRIu64 " at revision %" PRIu64, value,
                  write->revision);
     }
-    write->refused = true;
+    write->rejected = true;
 }
 
 void sim_once_confirmed(struct sim *sim, uint64_t value, uint64_t revision)

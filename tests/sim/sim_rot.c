@@ -9,7 +9,7 @@
 
 #include "tests/sim/sim_client.h"
 
-static bool is_whole(const struct sim_server *server, uint64_t index)
+static bool is_caught_up(const struct sim_server *server, uint64_t index)
 {
     return server->durable.snapshot_index >= index || server->durable.last_index >= index;
 }
@@ -18,7 +18,7 @@ static bool is_whole(const struct sim_server *server, uint64_t index)
  * stored all committed entries, and NULL otherwise. The leader's newest configuration must be
  * committed: otherwise the others might know fewer voters and have no quorum without the damaged
  * member. */
-static struct sim_server *whole_leader(struct sim *sim)
+static struct sim_server *healthy_leader(struct sim *sim)
 {
     struct sim_server *leader = sim_leader(sim);
     if (!leader || !leader->node->ready || leader->node->config_count > 0) {
@@ -28,17 +28,17 @@ static struct sim_server *whole_leader(struct sim *sim)
     for (size_t i = 0; i < members->count; i++) {
         const struct sim_server *server = sim_by_id(sim, members->members[i].id);
         if (members->members[i].role != TT_ROLE_VOTER || !server || !server->running ||
-            server->rotten || server->copy.forgetful ||
-            !is_whole(server, leader->node->commit_index)) {
+            server->corrupted || server->copy.is_stale ||
+            !is_caught_up(server, leader->node->commit_index)) {
             return NULL;
         }
     }
     return members->count >= 3 ? leader : NULL;
 }
 
-const struct tt_membership *sim_rot_whole(struct sim *sim)
+const struct tt_membership *sim_rot_healthy_members(struct sim *sim)
 {
-    const struct sim_server *leader = whole_leader(sim);
+    const struct sim_server *leader = healthy_leader(sim);
     return leader ? &leader->node->membership : NULL;
 }
 
@@ -80,7 +80,7 @@ static void retire_removed(struct sim *sim)
     const struct sim_server *leader = sim_leader(sim);
     for (size_t i = 0; leader && leader->node->ready && i < SIM_SERVERS_MAX; i++) {
         struct sim_server *server = &sim->servers[i];
-        if (server->used && server->refused &&
+        if (server->used && server->quarantined &&
             !tt_membership_get(&leader->node->membership, server->id)) {
             sim_server_retire(server);
         }
@@ -92,12 +92,12 @@ void sim_rot_step(struct sim *sim)
     retire_removed(sim);
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
         struct sim_server *server = &sim->servers[i];
-        if (server->used && server->running && server->rotten) {
+        if (server->used && server->running && server->corrupted) {
             sim_server_crash(server, 100); /* the restart checks the damage */
             return;
         }
     }
-    const struct sim_server *leader = whole_leader(sim);
+    const struct sim_server *leader = healthy_leader(sim);
     if (!leader) {
         sim_admin_change(sim);
         return;
@@ -107,26 +107,26 @@ void sim_rot_step(struct sim *sim)
     struct sim_server *server = sim_by_id(sim, id);
     if (damage(sim, server)) {
         sim->faults[SIM_ROT]++;
-        server->rotten = true;
+        server->corrupted = true;
         server->fault_expected = true;
     }
 }
 
 void sim_rot_heal(struct sim *sim)
 {
-    if (sim->rots && !sim->failed) {
+    if (sim->has_bit_rot && !sim->failed) {
         retire_removed(sim);
         sim_admin_change(sim);
     }
 }
 
-void sim_rot_judged(struct sim_server *server, bool refused)
+void sim_rot_record_start(struct sim_server *server, bool refused)
 {
     struct sim *sim = server->sim;
     sim_trace(sim, "%s %s", server->name, refused ? "refuses to start" : "is intact");
-    server->rotten = false;
-    server->refused = refused;
+    server->corrupted = false;
+    server->quarantined = refused;
     server->removed = server->removed || refused;
-    sim->refused_count += refused;
+    sim->quarantined_count += refused;
     sim->intact_count += !refused;
 }

@@ -16,9 +16,9 @@ static void create_servers(struct sim *sim)
     if (sim->options.voter_count != 0) {
         sim->voter_count = sim->options.voter_count;
     }
-    struct tt_membership first = {.count = sim->voter_count};
+    struct tt_membership initial = {.count = sim->voter_count};
     for (size_t i = 0; i < sim->voter_count; i++) {
-        struct tt_member *member = &first.members[i];
+        struct tt_member *member = &initial.members[i];
         member->id = i + 1;
         member->role = TT_ROLE_VOTER;
         (void)snprintf(member->name, sizeof member->name, "s%zu", i + 1);
@@ -26,7 +26,7 @@ static void create_servers(struct sim *sim)
                        7000 + i + 1);
     }
     for (size_t i = 0; i < sim->voter_count; i++) {
-        sim_server_create(sim, (int)i, i + 1, &first);
+        sim_server_create(sim, (int)i, i + 1, &initial);
     }
     sim->next_id = sim->voter_count + 1;
 }
@@ -35,7 +35,7 @@ static void collect(const struct sim *sim, struct sim_report *ret)
 {
     memset(ret, 0, sizeof *ret);
     ret->failed = sim->failed;
-    ret->broken = sim->broken;
+    ret->violated = sim->violated;
     memcpy(ret->text, sim->text, sizeof ret->text);
     ret->simulated_ms = sim->now_us / SIM_MS;
     ret->event_count = sim->event_count;
@@ -44,7 +44,7 @@ static void collect(const struct sim *sim, struct sim_report *ret)
     ret->read_count = sim->read_count;
     ret->trace_hash = sim->trace_hash;
     ret->installed_count = sim->installed_count;
-    ret->refused_count = sim->refused_count;
+    ret->quarantined_count = sim->quarantined_count;
     ret->intact_count = sim->intact_count;
     memcpy(ret->faults, sim->faults, sizeof ret->faults);
     for (size_t i = 0; i < SIM_SERVERS_MAX; i++) {
@@ -73,7 +73,7 @@ static void destroy(struct sim *sim)
  * are short, because most bugs appear early and many short runs find more than a few long ones. */
 static uint64_t draw_chaos_ms(struct sim *sim)
 {
-    if (sim->options.bug && !sim->options.bug->lives_long) {
+    if (sim->options.bug && !sim->options.bug->needs_long_run) {
         return CHAOS_MS_BUG;
     }
     return tt_rng_chance(&sim->rng, 0.5) ? sim_between(sim, CHAOS_MS_MIN, CHAOS_MS_SHORT)
@@ -104,7 +104,7 @@ void sim_end(struct sim *sim, struct sim_report *ret)
 void sim_seed(const struct sim_options *options, struct sim_report *ret)
 {
     struct sim *sim = sim_begin(options);
-    sim->rots = sim->voter_count >= 3 && tt_rng_chance(&sim->rng, 0.25);
+    sim->has_bit_rot = sim->voter_count >= 3 && tt_rng_chance(&sim->rng, 0.25);
     sim_nemesis_begin(sim);
     uint64_t chaos_ms = options->chaos_ms != 0 ? options->chaos_ms : draw_chaos_ms(sim);
     sim_run(sim, sim->now_us + chaos_ms * SIM_MS);

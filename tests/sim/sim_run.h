@@ -9,7 +9,7 @@
 
 struct sim_report {
     bool failed;
-    enum sim_invariant broken;
+    enum sim_invariant violated;
     char text[SIM_TEXT_SIZE];
     uint64_t simulated_ms;
     uint64_t event_count;
@@ -18,7 +18,7 @@ struct sim_report {
     uint64_t read_count;
     uint64_t trace_hash;
     uint64_t installed_count; /* snapshots installed */
-    uint64_t refused_count;   /* members that detected disk damage */
+    uint64_t quarantined_count;   /* members that detected disk damage */
     uint64_t intact_count;    /* damaged disks that lost no data */
     uint64_t faults[SIM_FAULT_COUNT];
 };

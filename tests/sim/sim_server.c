@@ -32,7 +32,7 @@ static void restart_event(struct sim *sim, struct sim_event *event)
     }
 }
 
-static void plan_restart(struct sim_server *server, uint64_t after_ms)
+static void schedule_restart(struct sim_server *server, uint64_t after_ms)
 {
     struct sim_event event = {
         .run = restart_event, .server = -1, .a = (uint64_t)server->slot, .b = server->incarnation};
@@ -88,7 +88,7 @@ static uint64_t fsm_hash(void *ctx)
     return server->fsm.hash(server->fsm.ctx);
 }
 
-static void must(struct sim_server *server, int r, const struct tt_err *err, const char *what)
+static void require_ok(struct sim_server *server, int r, const struct tt_err *err, const char *what)
 {
     if (r != 0) {
         char text[256];
@@ -130,23 +130,23 @@ static void snapshot_install(void *ctx, const struct tt_node_snapshot *meta)
 
 /* Controllers must be notified that one leadership has ended before the next begins. */
 
-static void gained(struct tt_leadership_listener *listener, uint64_t term)
+static void on_leadership_gained(struct tt_leadership_listener *listener, uint64_t term)
 {
     struct sim_server *server = TT_CONTAINER_OF(listener, struct sim_server, leadership);
     sim_trace(server->sim, "%s leading %" PRIu64, server->name, term);
-    if (server->told_term != 0) {
+    if (server->reported_term != 0) {
         sim_fail(server->sim, SIM_END_TOLD,
                  "%s reports leadership in term %" PRIu64 " without reporting the end of term %" PRIu64,
-                 server->name, term, server->told_term);
+                 server->name, term, server->reported_term);
     }
-    server->told_term = term;
+    server->reported_term = term;
 }
 
-static void lost(struct tt_leadership_listener *listener)
+static void on_leadership_lost(struct tt_leadership_listener *listener)
 {
     struct sim_server *server = TT_CONTAINER_OF(listener, struct sim_server, leadership);
     sim_trace(server->sim, "%s lost leadership", server->name);
-    server->told_term = 0;
+    server->reported_term = 0;
 }
 
 void sim_server_create(struct sim *sim, int slot, uint64_t id, const struct tt_membership *first)
@@ -162,9 +162,9 @@ void sim_server_create(struct sim *sim, int slot, uint64_t id, const struct tt_m
     server->sync_us = 2 * SIM_MS;
     (void)snprintf(server->name, sizeof server->name, "s%" PRIu64, id);
     server->memory = tt_disk_memory_new();
-    server->first = first;
+    server->initial = first;
     sim_server_start(server);
-    server->first = NULL;
+    server->initial = NULL;
 }
 
 static void init_core(struct sim_server *server)
@@ -182,13 +182,13 @@ static void init_core(struct sim_server *server)
         .snapshot_trailing = (uint32_t)sim_between(sim, 1, 40),
         .cluster_id = "simulated",
         .member_id = server->id,
-        .initial = server->first ? server->first->members : NULL,
-        .initial_count = server->first ? server->first->count : 0,
+        .initial = server->initial ? server->initial->members : NULL,
+        .initial_count = server->initial ? server->initial->count : 0,
     };
     replica_core_init(&server->core, &config, &env);
-    server->leadership = (struct tt_leadership_listener){.gained = gained, .lost = lost};
+    server->leadership = (struct tt_leadership_listener){.gained = on_leadership_gained, .lost = on_leadership_lost};
     server->core.cluster.listen(&server->core.cluster, &server->leadership);
-    server->told_term = 0;
+    server->reported_term = 0;
     server->installs_seen = 0;
     if (sim->options.bug) {
         server->core.faults = sim->options.bug->replica;
@@ -196,7 +196,7 @@ static void init_core(struct sim_server *server)
 }
 
 /* Creates the node as production does, but routes its callbacks through the checking wrappers. */
-static void make_node(struct sim_server *server)
+static void create_node(struct sim_server *server)
 {
     struct sim *sim = server->sim;
     struct tt_node_config config = replica_core_node_config(&server->core);
@@ -242,7 +242,7 @@ static void drop(struct sim_server *server)
     server->running = false;
     server->incarnation++;
     sim_env_close(server);
-    sim_client_server_gone(server);
+    sim_client_server_down(server);
     if (server->node) {
         server->sim->installed_count += server->node->stats.snapshot_installed_count;
     }
@@ -256,9 +256,9 @@ static void start_node(struct sim_server *server)
     struct tt_err err;
     tt_err_init(&err);
     int r = replica_core_open(&server->core, &err);
-    if (r == TT_ECORRUPT && server->rotten) {
+    if (r == TT_ECORRUPT && server->corrupted) {
         drop(server);
-        sim_rot_judged(server, true);
+        sim_rot_record_start(server, true);
         if (server->sim->options.bug && server->sim->options.bug->rejoin_empty) {
             tt_disk_memory_free(server->memory);
             server->memory = tt_disk_memory_new();
@@ -266,17 +266,17 @@ static void start_node(struct sim_server *server)
         }
         return;
     }
-    must(server, r, &err, "open");
+    require_ok(server, r, &err, "open");
     if (r != 0) {
         return;
     }
     server->wal = TT_TAKE(server->core.wal);
     sim_check_restart(server, &server->core.disk);
     sim_check_restored(server, server->core.disk.snapshot.index);
-    if (server->rotten) {
-        sim_rot_judged(server, false);
+    if (server->corrupted) {
+        sim_rot_record_start(server, false);
     }
-    make_node(server);
+    create_node(server);
     server->running = true;
     replica_core_start(&server->core);
     struct sim_event event = {.run = housekeeping, .server = server->slot};
@@ -305,25 +305,25 @@ void sim_server_crash(struct sim_server *server, uint64_t restart_after_ms)
 {
     sim_trace(server->sim, "%s crashes", server->name);
     drop(server);
-    sim_net_gone(server);
+    sim_net_report_down(server);
     tt_disk_memory_crash(server->memory, &server->sim->rng);
-    plan_restart(server, restart_after_ms);
+    schedule_restart(server, restart_after_ms);
 }
 
 void sim_server_stop(struct sim_server *server, uint64_t restart_after_ms)
 {
     sim_trace(server->sim, "%s stops", server->name);
     replica_core_stop(&server->core);
-    if (server->told_term != 0) {
+    if (server->reported_term != 0) {
         sim_fail(server->sim, SIM_END_TOLD,
                  "%s stops without reporting the end of term %" PRIu64, server->name,
-                 server->told_term);
+                 server->reported_term);
     }
     (void)tt_mailbox_drain(server->api_box);
     drop(server);
-    sim_net_gone(server);
+    sim_net_report_down(server);
     tt_disk_memory_crash(server->memory, &server->sim->rng);
-    plan_restart(server, restart_after_ms);
+    schedule_restart(server, restart_after_ms);
 }
 
 /* Checks that the published cluster status has the same leader and term as the node. */

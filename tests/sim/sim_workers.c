@@ -25,7 +25,7 @@ struct worker {
 void sim_print_report(uint64_t seed, const struct sim_report *report)
 {
     if (report->failed) {
-        printf("seed %" PRIu64 ": VIOLATION (%s) %s\n", seed, sim_invariant_text(report->broken),
+        printf("seed %" PRIu64 ": VIOLATION (%s) %s\n", seed, sim_invariant_text(report->violated),
                report->text);
     } else {
         printf("seed %" PRIu64 ": ok\n", seed);
@@ -41,7 +41,7 @@ void sim_add_report(struct sim_total *total, uint64_t seed, const struct sim_rep
     total->sum.unknown_count += report->unknown_count;
     total->sum.read_count += report->read_count;
     total->sum.installed_count += report->installed_count;
-    total->sum.refused_count += report->refused_count;
+    total->sum.quarantined_count += report->quarantined_count;
     total->sum.intact_count += report->intact_count;
     for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
         total->sum.faults[i] += report->faults[i];
@@ -78,7 +78,7 @@ void sim_print_total(const struct sim_total *total, uint64_t elapsed_ms)
            total->seeds, seconds, (double)total->seeds / seconds, total->failed,
            sim_simulated_days(total), (double)total->sum.simulated_ms / 1000 / seconds,
            total->sum.event_count, total->sum.acked_count, total->sum.unknown_count,
-           total->sum.read_count, total->sum.installed_count, total->sum.refused_count,
+           total->sum.read_count, total->sum.installed_count, total->sum.quarantined_count,
            total->sum.intact_count, faults);
     for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
         printf(" %s %" PRIu64, sim_fault_name(i), total->sum.faults[i]);
@@ -120,7 +120,7 @@ static bool worker_start(struct worker *worker, const struct sim_options *option
 
 /* Stops a worker by sending seed 0. Closing the pipe is not enough, because workers that were
  * forked later hold copies of the descriptor. */
-static void worker_end(struct worker *worker)
+static void worker_stop(struct worker *worker)
 {
     uint64_t no_seed = 0;
     (void)send(worker->fd, &no_seed, sizeof no_seed, MSG_NOSIGNAL); /* it may have exited already */
@@ -142,7 +142,7 @@ static bool worker_report(struct worker *worker, struct sim_report *ret)
     return true;
 }
 
-static bool worker_feed(struct worker *worker, struct sim_span *span, const struct sim_total *total)
+static bool worker_assign(struct worker *worker, struct sim_span *span, const struct sim_total *total)
 {
     if (span->next > span->last || (span->stop_at_first && total->failed > 0)) {
         worker->seed = 0;
@@ -162,9 +162,9 @@ static bool worker_turn(struct worker *worker, const struct sim_options *options
     if (!worker_report(worker, &report)) {
         memset(&report, 0, sizeof report);
         report.failed = true;
-        report.broken = SIM_ALIVE;
+        report.violated = SIM_ALIVE;
         (void)snprintf(report.text, sizeof report.text, "the process crashed (failed assertion)");
-        worker_end(worker);
+        worker_stop(worker);
         if (!worker_start(worker, options)) {
             return false;
         }
@@ -174,7 +174,7 @@ static bool worker_turn(struct worker *worker, const struct sim_options *options
         sim_print_report(worker->seed, &report);
         (void)fflush(stdout);
     }
-    return worker_feed(worker, span, total);
+    return worker_assign(worker, span, total);
 }
 
 void sim_run_span(const struct sim_options *options, struct sim_span span, size_t jobs,
@@ -184,7 +184,7 @@ void sim_run_span(const struct sim_options *options, struct sim_span span, size_
     size_t busy = 0;
     for (size_t i = 0; i < jobs; i++) {
         TT_ASSERT(worker_start(&workers[i], options));
-        busy += worker_feed(&workers[i], &span, total);
+        busy += worker_assign(&workers[i], &span, total);
     }
     while (busy > 0) {
         struct pollfd polls[SIM_JOBS_MAX];
@@ -202,6 +202,6 @@ void sim_run_span(const struct sim_options *options, struct sim_span span, size_
         }
     }
     for (size_t i = 0; i < jobs; i++) {
-        worker_end(&workers[i]);
+        worker_stop(&workers[i]);
     }
 }

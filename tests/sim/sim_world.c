@@ -7,13 +7,13 @@
 
 #include "tests/sim/sim.h"
 
-void sim_fail(struct sim *sim, enum sim_invariant broken, const char *fmt, ...)
+void sim_fail(struct sim *sim, enum sim_invariant violated, const char *fmt, ...)
 {
     const struct sim_bug *bug = sim->options.bug;
-    if (sim->failed || (bug && (bug->unseen & UINT64_C(1) << broken) != 0)) {
+    if (sim->failed || (bug && (bug->unseen & UINT64_C(1) << violated) != 0)) {
         return; /* keep the first violation, the root cause */
     }
-    sim->broken = broken;
+    sim->violated = violated;
     sim->failed = true;
     int prefix = snprintf(sim->text, sizeof sim->text,
                           "at %" PRIu64 ".%03" PRIu64 " s: ", sim->now_us / 1000000,
@@ -27,7 +27,7 @@ void sim_fail(struct sim *sim, enum sim_invariant broken, const char *fmt, ...)
 
 const char *sim_invariant_text(enum sim_invariant invariant)
 {
-    static const char *const texts[SIM_INVARIANT_COUNT] = {[SIM_NOTHING_BROKEN] = "nothing",
+    static const char *const texts[SIM_INVARIANT_COUNT] = {[SIM_NO_VIOLATION] = "nothing",
 #define SIM_INVARIANT_TEXT(name, text) [SIM_##name] = (text),
                                                            SIM_INVARIANTS(SIM_INVARIANT_TEXT)
 #undef SIM_INVARIANT_TEXT
@@ -144,10 +144,10 @@ static struct sim_server *next_timer(struct sim *sim, uint64_t *ret_at)
     return next;
 }
 
-static void note(struct sim *sim, uint64_t what)
+static void hash_event(struct sim *sim, uint64_t value)
 {
     sim->event_count++;
-    sim->trace_hash = (sim->trace_hash ^ what ^ sim->now_us) * UINT64_C(0x9E3779B97F4A7C15);
+    sim->trace_hash = (sim->trace_hash ^ value ^ sim->now_us) * UINT64_C(0x9E3779B97F4A7C15);
     sim->trace_hash ^= sim->trace_hash >> 29;
 }
 
@@ -174,10 +174,10 @@ void sim_run(struct sim *sim, uint64_t until_us)
         sim->now_us = tt_u64_max(sim->now_us, at);
         if (event_at <= timer_at) {
             struct sim_event event = pop(sim);
-            note(sim, event.order);
+            hash_event(sim, event.order);
             run_event(sim, &event);
         } else {
-            note(sim, (uint64_t)timer->slot + 1000);
+            hash_event(sim, (uint64_t)timer->slot + 1000);
             timer->timer_us = UINT64_MAX;
             timer->dirty = true;
             tt_node_tick(timer->node);

@@ -83,12 +83,12 @@ static int issue(struct testd *d, const char *file, const struct tt_pki_subject 
     return tt_pki_issue_files(d->ca, subject, tt_clock_wall_ms(tt_clock_real()), cert, key, err);
 }
 
-static int make_identities(struct testd *d, struct tt_err *err)
+static int create_identities(struct testd *d, struct tt_err *err)
 {
     static const struct {
         const char *file;
         struct tt_pki_subject subject;
-    } wanted[] = {
+    } identities[] = {
         {"server", {TT_IDENTITY_SERVER, "s1", "127.0.0.1,localhost", NULL, 0, NULL, 0}},
         {"admin", {TT_IDENTITY_USER, "admin", NULL, "tutti:admins", 0, NULL, 0}},
         {"reader", {TT_IDENTITY_USER, "reader", NULL, "tutti:readers", 0, NULL, 0}},
@@ -101,8 +101,8 @@ static int make_identities(struct testd *d, struct tt_err *err)
     if (r == TT_OK) {
         r = tt_pki_ca_save(d->ca, d->ca_path, d->ca_key_path, err);
     }
-    for (size_t i = 0; r == TT_OK && i < sizeof wanted / sizeof wanted[0]; i++) {
-        r = issue(d, wanted[i].file, &wanted[i].subject, err);
+    for (size_t i = 0; r == TT_OK && i < sizeof identities / sizeof identities[0]; i++) {
+        r = issue(d, identities[i].file, &identities[i].subject, err);
     }
     return r;
 }
@@ -135,7 +135,7 @@ static int write_kubeconfigs(struct testd *d, struct tt_err *err)
     return r;
 }
 
-static int make_tls(struct testd *d, struct tt_err *err)
+static int create_tls(struct testd *d, struct tt_err *err)
 {
     char cert[PATH_SIZE];
     char key[PATH_SIZE];
@@ -256,7 +256,7 @@ static int start_agent(struct testd *d, struct tt_err *err)
 
 /* ---- fault injection through standard input ---- */
 
-static void input_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+static void input_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     (void)suggested;
     struct testd *d = handle->data;
@@ -316,7 +316,7 @@ static int start_input(struct testd *d)
     d->input.data = d;
     int r = uv_pipe_init(tt_loop_uv(d->loop), &d->input, 0);
     if (r == 0 && uv_guess_handle(0) == UV_NAMED_PIPE && uv_pipe_open(&d->input, 0) == 0) {
-        r = uv_read_start((uv_stream_t *)&d->input, input_room, input_read);
+        r = uv_read_start((uv_stream_t *)&d->input, input_alloc, input_read);
     }
     return r;
 }
@@ -405,14 +405,14 @@ static int start(struct testd *d, struct tt_err *err)
     d->pool = tt_pool_new(1, 0, 64);
     d->direct = tt_direct_new(d->store, tt_clock_real());
     d->ring = tt_seal_ring_new();
-    tt_sealer_over_ring(&d->sealer, d->ring);
+    tt_sealer_from_ring(&d->sealer, d->ring);
     d->loop = tt_loop_new(&loop, err);
     int r = d->loop ? TT_OK : err->code;
     r = r ? r : tt_registry_new(&d->registry, err);
-    r = r ? r : make_identities(d, err);
+    r = r ? r : create_identities(d, err);
     r = r ? r : tt_seal_root_create(root_key, err);
     r = r ? r : tt_seal_ring_add_file(d->ring, root_key, err);
-    r = r ? r : make_tls(d, err);
+    r = r ? r : create_tls(d, err);
     r = r ? r : start_agent(d, err);
     r = r ? r : start_api(d, err);
     r = r ? r : start_second(d, err);

@@ -46,7 +46,7 @@ static inline bool same_command(const struct store_command *a, const struct stor
         return a->raise == b->raise;
     case STORE_BODY_LEAP:
         return a->leap.by == b->leap.by && a->leap.at_least == b->leap.at_least &&
-               tt_str_eq(a->leap.forget, b->leap.forget);
+               tt_str_eq(a->leap.delete_prefix, b->leap.delete_prefix);
     }
     return false;
 }

@@ -28,11 +28,11 @@ static inline yyjson_doc *golden_parse(struct tt_str text)
     return doc;
 }
 
-static inline void golden_read(const char *folder, const char *name, const char *ending,
+static inline void golden_read(const char *folder, const char *name, const char *suffix,
                                struct tt_buf *ret_text)
 {
     char path[GOLDEN_PATH_SIZE];
-    (void)snprintf(path, sizeof path, "tests/golden/%s/%s%s", folder, name, ending);
+    (void)snprintf(path, sizeof path, "tests/golden/%s/%s%s", folder, name, suffix);
     assert_int_equal(tt_file_read(path, GOLDEN_SIZE_MAX, ret_text, NULL), TT_OK);
 }
 
@@ -50,15 +50,15 @@ static inline void golden_assert(const char *folder, const char *name, const str
 {
     struct tt_buf file;
     golden_read(folder, name, ".txt", &file);
-    struct tt_str got = tt_buf_view(text), wanted = tt_buf_view(&file);
-    struct tt_str got_line = TT_STR_NONE, wanted_line = TT_STR_NONE;
+    struct tt_str got = tt_buf_view(text), expected = tt_buf_view(&file);
+    struct tt_str got_line = TT_STR_NONE, expected_line = TT_STR_NONE;
     assert_true(tt_buf_ok(text));
-    for (int number = 1; !tt_str_eq(got, wanted); number++) {
+    for (int number = 1; !tt_str_eq(got, expected); number++) {
         bool has_got = tt_str_cut(&got, '\n', &got_line);
-        bool has_wanted = tt_str_cut(&wanted, '\n', &wanted_line);
-        if (has_got != has_wanted || !tt_str_eq(got_line, wanted_line)) {
+        bool has_expected = tt_str_cut(&expected, '\n', &expected_line);
+        if (has_got != has_expected || !tt_str_eq(got_line, expected_line)) {
             fail_msg("%s.txt, line %d is\n%.*s\ninstead of\n%.*s", name, number,
-                     TT_STR_ARG(got_line), TT_STR_ARG(wanted_line));
+                     TT_STR_ARG(got_line), TT_STR_ARG(expected_line));
         }
     }
     tt_buf_fini(&file);

@@ -50,14 +50,14 @@ static inline uint64_t store_fixture_op(struct store_fixture *f, const struct tt
  * `"metadata":{`. */
 static inline uint64_t store_fixture_put(struct store_fixture *f, const char *key, const char *json)
 {
-    static const char mark[] = "\"metadata\":{";
-    const char *metadata = strstr(json, mark);
+    static const char marker[] = "\"metadata\":{";
+    const char *metadata = strstr(json, marker);
     TT_ASSERT(metadata != NULL);
     struct tt_txn_op op = {
         .kind = TT_OP_PUT,
         .key = tt_str_c(key),
         .value = {.codec = TT_CODEC_JSON,
-                  .splice = (uint32_t)(metadata - json) + (uint32_t)sizeof mark - 1,
+                  .splice = (uint32_t)(metadata - json) + (uint32_t)sizeof marker - 1,
                   .bytes = tt_str_c(json)}};
     return store_fixture_op(f, &op);
 }

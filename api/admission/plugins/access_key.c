@@ -21,13 +21,13 @@ static struct tt_str decode(struct tt_arena *arena, struct tt_str encoded)
 
 static bool may_act_as(struct tt_admission *admission, struct tt_str ns, struct tt_str account)
 {
-    const struct tt_rbac_request question = {.verb = TT_STR("create"),
+    const struct tt_rbac_request request = {.verb = TT_STR("create"),
                                              .group = TT_STR(""),
                                              .resource = TT_STR("serviceaccounts"),
                                              .subresource = TT_STR("token"),
                                              .ns = ns,
                                              .name = account};
-    return admission->subject && tt_admission_may(admission, &question);
+    return admission->subject && tt_admission_allows(admission, &request);
 }
 
 static bool put_uid(struct tt_object *secret, struct tt_str uid)

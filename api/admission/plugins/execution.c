@@ -28,16 +28,16 @@ static const struct tt_item *find_machine(const struct tt_admission *admission,
                                           const struct tt_object *execution)
 {
     int64_t version = tt_json_mut_get_i64(execution->root, "spec.version", 0);
-    bool is_lost =
+    bool is_unresolved =
         version == 0 && tt_json_mut_get_str(execution->root, "spec.alias").len > 0; /* the alias does not exist */
-    return is_lost ? NULL
+    return is_unresolved ? NULL
                    : admission_machine(admission, tt_object_namespace(execution),
                                        tt_json_mut_get_str(execution->root, "spec.stateMachine"),
                                        version);
 }
 
 /* Randomness is seeded from the object's random uid, so admission stays pure. */
-static bool take_first_step(const struct tt_object *execution, yyjson_val *machine,
+static bool run_first_step(const struct tt_object *execution, yyjson_val *machine,
                             const struct tt_asl_machine *definition, struct tt_arena *scratch,
                             uint64_t now_ms, struct tt_asl_outcome *ret)
 {
@@ -48,8 +48,8 @@ static bool take_first_step(const struct tt_object *execution, yyjson_val *machi
         .machine = definition,
         .limits = &limits,
         .arena = scratch,
-        .begin = tt_journal_context(execution, machine),
-        .moment = {.now_ms = now_ms, .seed = tt_str_hash(tt_object_uid(execution))}};
+        .info = tt_journal_context(execution, machine),
+        .env = {.now_ms = now_ms, .seed = tt_str_hash(tt_object_uid(execution))}};
     return tt_asl_start(&run, ret, NULL) == TT_OK &&
            (ret->status == TT_ASL_SUCCEEDED ||
             (ret->status == TT_ASL_RUNNING && ret->task_count == 0 && ret->wake_ms > now_ms &&
@@ -78,11 +78,11 @@ static int add_row(struct tt_admission *admission, const char *table, struct tt_
         .kind = TT_OP_PUT,
         .key = tt_str(own_key, key.len),
         .value = {.codec = TT_CODEC_JSON, .bytes = tt_str(own_json, json.len)}};
-    return tt_admission_also(admission, &change, err);
+    return tt_admission_add_op(admission, &change, err);
 }
 
 /* Stores a snapshot of the StateMachine, unless another execution has already stored this one. */
-static int keep_machine(struct tt_admission *admission, const struct tt_object *execution,
+static int snapshot_machine(struct tt_admission *admission, const struct tt_object *execution,
                         const struct tt_item *machine, struct tt_err *err)
 {
     struct tt_str id = tt_journal_machine_id(execution);
@@ -100,18 +100,18 @@ static int write_step(struct tt_admission *admission, struct tt_object *executio
 {
     struct tt_journal journal;
     tt_journal_open(&journal, execution, admission->now_ms);
-    bool is_good = tt_journal_start(&journal, machine->mod_revision) &&
+    bool ok = tt_journal_start(&journal, machine->mod_revision) &&
                    tt_journal_step(&journal, now) && tt_journal_phase(&journal, now) &&
-                   tt_journal_rest(execution, now, true) && tt_journal_hold(execution, true) &&
+                   tt_journal_set_idle(execution, now, true) && tt_journal_set_finalizer(execution, true) &&
                    tt_buf_ok(tt_journal_row(&journal));
-    int r = is_good ? add_row(admission, TT_HISTORY_TABLE, tt_journal_row_id(&journal),
+    int r = ok ? add_row(admission, TT_HISTORY_TABLE, tt_journal_row_id(&journal),
                               tt_buf_view(&journal.history), err)
                     : too_large(err);
     tt_journal_close(&journal);
     if (r == TT_OK && now->status == TT_ASL_RUNNING) { /* waiting: save what the next step needs */
         r = add_row(admission, TT_EXECUTION_TABLE, tt_journal_part_id(execution, "state"),
                     now->state, err);
-        r = r == TT_OK ? keep_machine(admission, execution, machine, err) : r;
+        r = r == TT_OK ? snapshot_machine(admission, execution, machine, err) : r;
     }
     return r;
 }
@@ -152,19 +152,19 @@ static int execution_update(struct tt_admission *admission, struct tt_object *ex
     static const char *const stops[] = {"spec.stop", "spec.stopError", "spec.stopCause"};
     bool is_redriven = tt_json_mut_get_i64(execution->root, "spec.redrive", 0) >
                        tt_json_mut_get_i64(old->root, "spec.redrive", 0);
-    bool is_good = true;
+    bool ok = true;
     (void)admission;
     for (size_t i = 0; is_redriven && i < sizeof stops / sizeof stops[0]; i++) {
         (void)tt_json_remove_path(execution->root, stops[i]); /* a later stop applies to the new run */
     }
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         yyjson_mut_val *before = tt_json_mut_get(old->root, fields[i]);
-        is_good =
-            is_good && (before == NULL || tt_json_mut_get(execution->root, fields[i]) != NULL ||
+        ok =
+            ok && (before == NULL || tt_json_mut_get(execution->root, fields[i]) != NULL ||
                         tt_json_set(execution->doc, execution->root, fields[i],
                                     tt_json_copy(execution->doc, before)));
     }
-    return is_good ? TT_OK : too_large(err);
+    return ok ? TT_OK : too_large(err);
 }
 
 /* Admits an execution of a StateMachine, which must not set fields that require an inline
@@ -174,7 +174,7 @@ static int admit_machine(struct tt_admission *admission, const struct tt_object 
 {
     return tt_json_mut_get(execution->root, "spec.variables") == NULL &&
                    tt_json_mut_get(execution->root, "spec.roleArn") == NULL
-               ? admission_rely_on_choice(admission, execution, err)
+               ? admission_rely_on_machine(admission, execution, err)
                : TT_FAIL(err, TT_EINVALID, "spec.variables and spec.roleArn require spec.definition");
 }
 
@@ -183,7 +183,7 @@ static bool is_small(const struct tt_object *execution)
 {
     static const char *const fields[] = {"spec.definition", "spec.variables"};
     TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, TT_JOURNAL_OWN_SIZE_MAX);
+    tt_buf_init(&text, TT_JOURNAL_INLINE_SIZE_MAX);
     for (size_t i = 0; i < 2; i++) {
         yyjson_mut_val *value = tt_json_mut_get(execution->root, fields[i]);
         if (value != NULL) {
@@ -198,7 +198,7 @@ static bool is_small(const struct tt_object *execution)
 static int admit_definition(struct tt_admission *admission, struct tt_object *execution,
                             struct tt_err *err)
 {
-    const struct tt_rbac_request question = {.verb = TT_STR("create"),
+    const struct tt_rbac_request request = {.verb = TT_STR("create"),
                                              .group = TT_STR("workflow.tutti.dev"),
                                              .resource = TT_STR("statemachines"),
                                              .subresource = TT_STR(""),
@@ -219,46 +219,46 @@ static int admit_definition(struct tt_admission *admission, struct tt_object *ex
     if (!is_small(execution)) {
         return TT_FAIL(err, TT_EINVALID,
                        "spec.definition and spec.variables must not exceed %d KiB in total: create a StateMachine instead",
-                       TT_JOURNAL_OWN_SIZE_MAX >> 10);
+                       TT_JOURNAL_INLINE_SIZE_MAX >> 10);
     }
     if (find_machine(admission, execution) != NULL) {
         return TT_FAIL(err, TT_EINVALID,
                        "an execution with spec.definition must not be named after a StateMachine");
     }
-    if (admission->subject == NULL || !tt_admission_may(admission, &question)) {
+    if (admission->subject == NULL || !tt_admission_allows(admission, &request)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "executions.workflow.tutti.dev: spec.definition requires permission to create statemachines");
     }
     int r = admission_state_machine_plugin.on_create(admission, execution, err);
-    return r == TT_OK ? admission_rely_on_choice(admission, execution, err) : r;
+    return r == TT_OK ? admission_rely_on_machine(admission, execution, err) : r;
 }
 
 static int execution_create(struct tt_admission *admission, struct tt_object *execution,
                             struct tt_err *err)
 {
     bool is_chosen = admission_alias_choose(admission, execution);
-    bool is_own = tt_json_mut_get_str(execution->root, "spec.definition").len > 0;
-    const struct tt_item *item = is_own ? NULL : find_machine(admission, execution);
+    bool is_inline = tt_json_mut_get_str(execution->root, "spec.definition").len > 0;
+    const struct tt_item *item = is_inline ? NULL : find_machine(admission, execution);
     struct tt_asl_outcome now;
     yyjson_doc *doc = NULL;
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     TT_AUTO(tt_asl_machine) definition = NULL;
-    struct tt_asl_faults faults = {.arena = scratch};
+    struct tt_asl_diagnostics diagnostics = {.arena = scratch};
     bool is_read = item != NULL && tt_json_read(scratch, item->value.bytes, &doc, NULL) == TT_OK;
     yyjson_val *machine = is_read ? yyjson_doc_get_root(doc) : NULL;
-    if (!is_chosen || !tt_journal_time(execution, "status.startTime", admission->now_ms) ||
+    if (!is_chosen || !tt_journal_set_time(execution, "status.startTime", admission->now_ms) ||
         !fill_ttl(execution, machine) || !fill_logging(execution, machine)) {
         return too_large(err);
     }
-    int r = is_own ? admit_definition(admission, execution, err)
+    int r = is_inline ? admit_definition(admission, execution, err)
                    : admit_machine(admission, execution, err);
     if (r != TT_OK || admission->subject == NULL || !is_read) {
         return r; /* a child execution is run together with its parent */
     }
     struct tt_str text = tt_json_get_str(machine, "spec.definition");
     if (text.len > DEFINITION_SIZE_MAX ||
-        tt_asl_machine_kept(text, &faults, &definition, NULL) != TT_OK ||
-        !take_first_step(execution, machine, definition, scratch, admission->now_ms, &now)) {
+        tt_asl_machine_load(text, &diagnostics, &definition, NULL) != TT_OK ||
+        !run_first_step(execution, machine, definition, scratch, admission->now_ms, &now)) {
         return TT_OK;
     }
     return write_step(admission, execution, item, &now, err);

@@ -7,9 +7,9 @@ static int ingress_create(struct tt_admission *admission, struct tt_object *ingr
     const struct tt_object_ref classes = {.group = TT_STR("networking.k8s.io"),
                                           .resource = TT_STR("ingressclasses")};
     struct tt_str name = TT_STR("");
-    bool has_older_name = tt_json_member(tt_json_mut_get(ingress->root, "metadata.annotations"),
+    bool has_legacy_class = tt_json_member(tt_json_mut_get(ingress->root, "metadata.annotations"),
                                          TT_STR("kubernetes.io/ingress.class")) != NULL;
-    if (has_older_name || tt_json_mut_get(ingress->root, "spec.ingressClassName") != NULL) {
+    if (has_legacy_class || tt_json_mut_get(ingress->root, "spec.ingressClassName") != NULL) {
         return TT_OK;
     }
     int r = admission_default_class(admission, &classes,

@@ -8,9 +8,9 @@ static int job_create(struct tt_admission *admission, struct tt_object *job, str
     static const char *const name_labels[] = {"batch.kubernetes.io/job-name", "job-name"};
     yyjson_mut_val *template = tt_json_mut_get(job->root, "spec.template");
     yyjson_mut_val *labels = tt_json_mut_get(template, "metadata.labels");
-    yyjson_mut_val *wanted = yyjson_mut_obj(job->doc);
+    yyjson_mut_val *selector = yyjson_mut_obj(job->doc);
     (void)admission;
-    bool ok = wanted != NULL;
+    bool ok = selector != NULL;
     if (template == NULL || yyjson_mut_is_true(tt_json_mut_get(job->root, "spec.manualSelector"))) {
         return TT_OK;
     }
@@ -22,8 +22,8 @@ static int job_create(struct tt_admission *admission, struct tt_object *job, str
         ok = tt_json_put_str(job->doc, labels, tt_str_c(uid_labels[i]), tt_object_uid(job)) &&
              tt_json_put_str(job->doc, labels, tt_str_c(name_labels[i]), tt_object_name(job));
     }
-    ok = ok && tt_json_put_str(job->doc, wanted, tt_str_c(uid_labels[0]), tt_object_uid(job)) &&
-         tt_json_set(job->doc, job->root, "spec.selector.matchLabels", wanted);
+    ok = ok && tt_json_put_str(job->doc, selector, tt_str_c(uid_labels[0]), tt_object_uid(job)) &&
+         tt_json_set(job->doc, job->root, "spec.selector.matchLabels", selector);
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 

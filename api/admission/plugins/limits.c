@@ -77,7 +77,7 @@ static int fill_defaults(void *ctx, const struct tt_item *item, struct tt_err *e
 
 /* The request and limit of one resource in a container or pod, and the bound to check them
  * against. */
-struct said {
+struct usage {
     const char *type;                  /* "Container" or "Pod" */
     struct tt_str name;                /* resource name */
     struct tt_str text;                /* the bound as written */
@@ -88,7 +88,7 @@ struct said {
 
 /* Rejects the pod. `what` is "request" or "limit", and `amount` is its value, or NULL if it is
  * unspecified. */
-static int refuse(const struct limits *limits, const struct said *said, const char *which,
+static int reject(const struct limits *limits, const struct usage *usage, const char *which,
                   const char *what, const struct tt_quantity *amount, struct tt_err *err)
 {
     const char *title = admission_title(limits->pod, limits->admission->arena);
@@ -96,61 +96,61 @@ static int refuse(const struct limits *limits, const struct said *said, const ch
     if (amount == NULL) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is forbidden: %s %.*s usage per %s is %.*s.  No %s is specified", title,
-                       which, TT_STR_ARG(said->name), said->type, TT_STR_ARG(said->text), what);
+                       which, TT_STR_ARG(usage->name), usage->type, TT_STR_ARG(usage->text), what);
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%s is forbidden: %s %.*s usage per %s is %.*s, but %s is %.*s", title, which,
-                   TT_STR_ARG(said->name), said->type, TT_STR_ARG(said->text), what,
+                   TT_STR_ARG(usage->name), usage->type, TT_STR_ARG(usage->text), what,
                    (int)tt_quantity_format(amount, text), text);
 }
 
-static int check_least(const struct limits *limits, const struct said *said, struct tt_err *err)
+static int check_min(const struct limits *limits, const struct usage *usage, struct tt_err *err)
 {
-    if (!said->has_request || tt_quantity_cmp(&said->request, &said->bound) < 0) {
-        return refuse(limits, said, "minimum", "request", said->has_request ? &said->request : NULL,
+    if (!usage->has_request || tt_quantity_cmp(&usage->request, &usage->bound) < 0) {
+        return reject(limits, usage, "minimum", "request", usage->has_request ? &usage->request : NULL,
                       err);
     }
-    return said->has_limit && tt_quantity_cmp(&said->limit, &said->bound) < 0
-               ? refuse(limits, said, "minimum", "limit", &said->limit, err)
+    return usage->has_limit && tt_quantity_cmp(&usage->limit, &usage->bound) < 0
+               ? reject(limits, usage, "minimum", "limit", &usage->limit, err)
                : TT_OK;
 }
 
-static int check_most(const struct limits *limits, const struct said *said, struct tt_err *err)
+static int check_max(const struct limits *limits, const struct usage *usage, struct tt_err *err)
 {
-    if (!said->has_limit || tt_quantity_cmp(&said->limit, &said->bound) > 0) {
-        return refuse(limits, said, "maximum", "limit", said->has_limit ? &said->limit : NULL, err);
+    if (!usage->has_limit || tt_quantity_cmp(&usage->limit, &usage->bound) > 0) {
+        return reject(limits, usage, "maximum", "limit", usage->has_limit ? &usage->limit : NULL, err);
     }
-    return said->has_request && tt_quantity_cmp(&said->request, &said->bound) > 0
-               ? refuse(limits, said, "maximum", "request", &said->request, err)
+    return usage->has_request && tt_quantity_cmp(&usage->request, &usage->bound) > 0
+               ? reject(limits, usage, "maximum", "request", &usage->request, err)
                : TT_OK;
 }
 
 /* Uses doubles, which are precise enough for a ratio. */
-static int check_ratio(const struct limits *limits, const struct said *said, struct tt_err *err)
+static int check_ratio(const struct limits *limits, const struct usage *usage, struct tt_err *err)
 {
-    double most = (double)said->bound.nano / (double)TT_QUANTITY_ONE;
-    if (said->request.nano > 0 && said->has_limit &&
-        (double)said->limit.nano / (double)said->request.nano <= most) {
+    double max_ratio = (double)usage->bound.nano / (double)TT_QUANTITY_ONE;
+    if (usage->request.nano > 0 && usage->has_limit &&
+        (double)usage->limit.nano / (double)usage->request.nano <= max_ratio) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%s is forbidden: %.*s max limit to request ratio per %s is %.*s, but it is "
                    "higher, or one of them is not specified",
-                   admission_title(limits->pod, limits->admission->arena), TT_STR_ARG(said->name),
-                   said->type, TT_STR_ARG(said->text));
+                   admission_title(limits->pod, limits->admission->arena), TT_STR_ARG(usage->name),
+                   usage->type, TT_STR_ARG(usage->text));
 }
 
 static const struct {
     const char *member; /* key in an entry of spec.limits */
-    int (*check)(const struct limits *limits, const struct said *said, struct tt_err *err);
-} bounds[] = {{"min", check_least}, {"max", check_most}, {"maxLimitRequestRatio", check_ratio}};
+    int (*check)(const struct limits *limits, const struct usage *usage, struct tt_err *err);
+} bounds[] = {{"min", check_min}, {"max", check_max}, {"maxLimitRequestRatio", check_ratio}};
 
 /* `spec` is the pod's spec, or a synthetic spec with a single container. */
 static int check_spec(const struct limits *limits, yyjson_val *limit, yyjson_val *spec,
                       struct tt_err *err)
 {
     bool is_pod = tt_str_eq_c(tt_json_get_str(limit, "type"), "Pod");
-    struct said said = {.type = is_pod ? "Pod" : "Container"};
+    struct usage usage = {.type = is_pod ? "Pod" : "Container"};
     int r = TT_OK;
     for (size_t b = 0; b < sizeof bounds / sizeof bounds[0]; b++) {
         yyjson_val *key;
@@ -158,12 +158,12 @@ static int check_spec(const struct limits *limits, yyjson_val *limit, yyjson_val
         size_t i, n;
         yyjson_obj_foreach(yyjson_obj_get(limit, bounds[b].member), i, n, key, value)
         {
-            said.name = tt_json_str_of(key);
-            said.text = tt_json_str_of(value);
-            said.has_request = tt_pod_amount(spec, "requests", said.name, &said.request);
-            said.has_limit = tt_pod_amount(spec, "limits", said.name, &said.limit);
-            if (r == TT_OK && tt_quantity_parse(said.text, &said.bound)) {
-                r = bounds[b].check(limits, &said, err);
+            usage.name = tt_json_str_of(key);
+            usage.text = tt_json_str_of(value);
+            usage.has_request = tt_pod_amount(spec, "requests", usage.name, &usage.request);
+            usage.has_limit = tt_pod_amount(spec, "limits", usage.name, &usage.limit);
+            if (r == TT_OK && tt_quantity_parse(usage.text, &usage.bound)) {
+                r = bounds[b].check(limits, &usage, err);
             }
         }
     }
@@ -180,7 +180,7 @@ static int check_containers(const struct limits *limits, yyjson_val *limit, cons
     {
         yyjson_mut_doc *doc = tt_json_new(limits->admission->arena);
         yyjson_mut_val *spec = TT_JSON_BUILD(doc, "{containers: [%]}", TT_IN(container));
-        yyjson_val *alone = spec != NULL ? admission_frozen(limits->admission, spec) : NULL;
+        yyjson_val *alone = spec != NULL ? admission_freeze(limits->admission, spec) : NULL;
         if (alone == NULL) {
             return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
         }
@@ -201,7 +201,7 @@ static int check_bounds(void *ctx, const struct tt_item *item, struct tt_err *er
     int r = admission_read(limits->admission, item, &range, err);
     if (r == TT_OK && limits->spec == NULL) {
         limits->spec =
-            admission_frozen(limits->admission, tt_json_mut_get(limits->pod->root, "spec"));
+            admission_freeze(limits->admission, tt_json_mut_get(limits->pod->root, "spec"));
         r = limits->spec != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
     yyjson_arr_foreach(r == TT_OK ? tt_json_get(range, "spec.limits") : NULL, i, n, limit)

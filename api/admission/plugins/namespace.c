@@ -45,7 +45,7 @@ enum { CONTENT_COMPARES_MAX = TT_ADMISSION_COMPARES_MAX / 2 };
 
 struct ns_content {
     struct tt_admission *admission;       /* borrowed */
-    const struct tt_behaviour *behaviour; /* of the kind being checked */
+    const struct tt_strategy *strategy; /* of the kind being checked */
 };
 
 /* Checks one object and adds a compare for it, so that a write before the Namespace is marked is
@@ -56,14 +56,14 @@ static int check_content(void *ctx, const struct tt_item *item, struct tt_err *e
     const struct ns_content *content = ctx;
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct tt_object object = {.arena = scratch};
-    int r = tt_json_parse(scratch, item->value.bytes, TT_JSON_DUPLICATES_REFUSE, NULL, &object.doc,
+    int r = tt_json_parse(scratch, item->value.bytes, TT_JSON_DUPLICATES_REJECT, NULL, &object.doc,
                           err);
     if (r == TT_OK) {
         object.root = yyjson_mut_doc_get_root(object.doc);
-        r = content->behaviour->check_delete(&object, err);
+        r = content->strategy->check_delete(&object, err);
     }
-    bool has_room = content->admission->compare_count < CONTENT_COMPARES_MAX;
-    return r || !has_room
+    bool can_compare = content->admission->compare_count < CONTENT_COMPARES_MAX;
+    return r || !can_compare
                ? r
                : tt_admission_compare(content->admission, item->key, item->mod_revision, err);
 }
@@ -76,7 +76,7 @@ static int namespace_delete(struct tt_admission *admission, struct tt_object *ns
     (void)options;
     const struct tt_object_ref states = {TT_STR("infra.tutti.dev"), TT_STR("terraformstates"),
                                          tt_object_name(ns), TT_STR("")};
-    struct ns_content content = {admission, tt_behaviour_of(states.group, states.resource)};
+    struct ns_content content = {admission, tt_strategy_of(states.group, states.resource)};
     return tt_object_is_deleting(ns)
                ? TT_OK
                : admission_each(admission, &states, check_content, &content, err);

@@ -33,7 +33,7 @@ static struct tt_str domain_of(struct tt_str key)
     return slash < 0 ? TT_STR("") : tt_str_head(key, (size_t)slash);
 }
 
-static bool is_below(struct tt_str domain, const char *parent)
+static bool is_in_domain(struct tt_str domain, const char *parent)
 {
     struct tt_str top = tt_str_c(parent);
     return tt_str_eq(domain, top) || (domain.len > top.len && tt_str_ends(domain, top) &&
@@ -55,7 +55,7 @@ static bool may_label(struct tt_str key)
                                       "failure-domain.beta.kubernetes.io/region",
                                       "failure-domain.beta.kubernetes.io/zone"};
     struct tt_str domain = domain_of(key);
-    if (!is_below(domain, "kubernetes.io") && !is_below(domain, "k8s.io")) {
+    if (!is_in_domain(domain, "kubernetes.io") && !is_in_domain(domain, "k8s.io")) {
         return true;
     }
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
@@ -63,7 +63,7 @@ static bool may_label(struct tt_str key)
             return true;
         }
     }
-    return is_below(domain, "node.kubernetes.io") || is_below(domain, "kubelet.kubernetes.io");
+    return is_in_domain(domain, "node.kubernetes.io") || is_in_domain(domain, "kubelet.kubernetes.io");
 }
 
 static int node_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)

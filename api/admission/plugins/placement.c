@@ -10,7 +10,7 @@
 #include "api/admission/plugin.h"
 #include "model/kinds/site/placed.h"
 
-enum { TOLD_MAX = 3 }; /* sites named in a rejection */
+enum { LISTED_MAX = 3 }; /* sites named in a rejection */
 
 static bool has_stacks(const struct tt_object *placement)
 {
@@ -34,33 +34,33 @@ static bool may_place(struct tt_admission *admission, struct tt_str site)
                                           .ns = TT_STR(""),
                                           .name = site,
                                           .every_name = site.len == 0};
-    return tt_admission_may(admission, &place);
+    return tt_admission_allows(admission, &place);
 }
 
-static int judge_names(struct tt_admission *admission, const struct tt_object *placement,
+static int authorize_names(struct tt_admission *admission, const struct tt_object *placement,
                        yyjson_mut_val *names, struct tt_err *err)
 {
-    const char *told = "";
+    const char *listed = "";
     yyjson_mut_val *name;
-    size_t index, count, refused = 0;
+    size_t index, count, denied = 0;
     yyjson_mut_arr_foreach(names, index, count, name)
     {
         struct tt_str site = tt_json_mut_str_of(name);
-        if (refused < TOLD_MAX && !may_place(admission, site)) {
-            refused++;
-            told = told != NULL
-                       ? tt_arena_printf(admission->arena, "%s %.*s", told, TT_STR_ARG(site))
+        if (denied < LISTED_MAX && !may_place(admission, site)) {
+            denied++;
+            listed = listed != NULL
+                       ? tt_arena_printf(admission->arena, "%s %.*s", listed, TT_STR_ARG(site))
                        : NULL;
         }
     }
-    return refused == 0
+    return denied == 0
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: the user needs permission to place on sites.site.tutti.dev%s",
-                         admission_title(placement, admission->arena), told != NULL ? told : "");
+                         admission_title(placement, admission->arena), listed != NULL ? listed : "");
 }
 
-static int judge_sites(struct tt_admission *admission, const struct tt_object *placement,
+static int authorize_sites(struct tt_admission *admission, const struct tt_object *placement,
                        struct tt_err *err)
 {
     yyjson_mut_val *names = tt_json_mut_get(placement->root, "spec.siteNames");
@@ -69,7 +69,7 @@ static int judge_sites(struct tt_admission *admission, const struct tt_object *p
         return TT_OK;
     }
     return are_named && yyjson_mut_arr_size(names) <= TT_PLACED_SITES_MAX
-               ? judge_names(admission, placement, names, err)
+               ? authorize_names(admission, placement, names, err)
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: the user needs permission to place on all sites.site.tutti.dev, or must list permitted sites in spec.siteNames",
                          admission_title(placement, admission->arena));
@@ -77,10 +77,10 @@ static int judge_sites(struct tt_admission *admission, const struct tt_object *p
 
 /* Authorizes an update or delete against the sites targeted so far, because removing a workload
  * affects a site as much as adding one. */
-static int judge_reached(struct tt_admission *admission, const struct tt_object *old,
+static int authorize_old_sites(struct tt_admission *admission, const struct tt_object *old,
                          struct tt_err *err)
 {
-    return old == NULL || judge_sites(admission, old, NULL) == TT_OK
+    return old == NULL || authorize_sites(admission, old, NULL) == TT_OK
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: it currently targets other sites, and changing or deleting it requires permission to place on those too",
@@ -102,7 +102,7 @@ static int placement_delete(struct tt_admission *admission, struct tt_object *pl
     (void)options;
     return admission->subject == NULL || tt_object_is_deleting(placement)
                ? TT_OK
-               : judge_reached(admission, placement, err);
+               : authorize_old_sites(admission, placement, err);
 }
 
 static int placement_update(struct tt_admission *admission, struct tt_object *placement,
@@ -124,13 +124,13 @@ static int placement_update(struct tt_admission *admission, struct tt_object *pl
     if (is_same || admission->subject == NULL) {
         return TT_OK;
     }
-    int r = judge_sites(admission, placement, err);
-    r = r == TT_OK ? judge_reached(admission, old, err) : r;
+    int r = authorize_sites(admission, placement, err);
+    r = r == TT_OK ? authorize_old_sites(admission, old, err) : r;
     if (r != TT_OK) {
         return r;
     }
-    return tt_admission_may(admission, &read) &&
-                   (!has_stacks(placement) || tt_admission_may(admission, &stacks))
+    return tt_admission_allows(admission, &read) &&
+                   (!has_stacks(placement) || tt_admission_allows(admission, &stacks))
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: the user needs permission to get secrets in the namespace, and to get stacks in order to place them",

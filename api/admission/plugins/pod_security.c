@@ -53,7 +53,7 @@ static int pod_security_create(struct tt_admission *admission, struct tt_object 
         admission_title(pod, admission->arena), tt_pod_security_name(level),
         TT_STR_ARG(tt_buf_view(&found)));
     if (text != NULL && admission->causes != NULL) {
-        admission->causes->refusal = tt_str_c(text);
+        admission->causes->rejection = tt_str_c(text);
     }
     return TT_FAIL(err, TT_EFORBIDDEN, "%s", text != NULL ? text : "the pod is too large");
 }
@@ -75,7 +75,7 @@ static bool has_pods(const struct tt_object *object)
            tt_json_mut_get(object->root, "template") != NULL;
 }
 
-enum tt_pod_security tt_admission_wished(struct tt_admission *admission,
+enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
                                          const struct tt_object *object)
 {
     yyjson_val *labels = NULL;

@@ -11,7 +11,7 @@ struct search {
 
 /* Selects the lowest of several default classes, so that a misconfiguration raises no pod's
  * priority. */
-static int see_class(void *ctx, const struct tt_item *item, struct tt_err *err)
+static int visit_class(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct search *search = ctx;
     yyjson_val *class = NULL;
@@ -36,7 +36,7 @@ static int find_class(struct tt_admission *admission, struct tt_str name, yyjson
     if (name.len > 0) {
         return admission_find(admission, &ref, ret_class, err);
     }
-    int r = admission_each(admission, &ref, see_class, &search, err);
+    int r = admission_each(admission, &ref, visit_class, &search, err);
     *ret_class = search.class;
     return r;
 }

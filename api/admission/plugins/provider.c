@@ -19,7 +19,7 @@ static int provider_update(struct tt_admission *admission, struct tt_object *pro
                                              .subresource = TT_STR(""),
                                              .ns = tt_json_mut_get_str(item, "namespace"),
                                              .name = tt_json_mut_get_str(item, "secret")};
-        if (!tt_admission_may(admission, &read)) {
+        if (!tt_admission_allows(admission, &read)) {
             return TT_FAIL(err, TT_EFORBIDDEN,
                            "%s is forbidden: the user cannot read Secret %.*s/%.*s",
                            admission_title(provider, admission->arena), TT_STR_ARG(read.ns),

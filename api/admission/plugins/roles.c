@@ -12,14 +12,14 @@
 #include "api/admission/plugin.h"
 #include "api/auth/rbac.h"
 
-enum { QUESTIONS_MAX = 20000, RULE_SHOWN_MAX = 512 };
+enum { CHECKS_MAX = 20000, RULE_SHOWN_MAX = 512 };
 
 /* State for checking that the user holds every permission of a role. */
-struct asking {
+struct checker {
     struct tt_admission *admission; /* borrowed */
     const struct tt_object *object; /* the object being written, for messages */
     struct tt_str ns;               /* scope of the permissions; "" for cluster-wide */
-    unsigned questions;             /* permissions checked so far */
+    unsigned check_count;             /* permissions checked so far */
     int code;                       /* result for the bound role's parts */
     struct tt_err *err;             /* reports the first missing permission */
 };
@@ -33,13 +33,13 @@ static int forbid(const struct tt_object *object, const char *what, struct tt_er
 static bool may_do(struct tt_admission *admission, const char *verb, const char *resource,
                    struct tt_str ns, struct tt_str name)
 {
-    const struct tt_rbac_request question = {.verb = tt_str_c(verb),
+    const struct tt_rbac_request request = {.verb = tt_str_c(verb),
                                              .group = TT_STR(TT_RBAC_GROUP),
                                              .resource = tt_str_c(resource),
                                              .subresource = TT_STR(""),
                                              .ns = ns,
                                              .name = name};
-    return tt_admission_may(admission, &question);
+    return tt_admission_allows(admission, &request);
 }
 
 /* ---- permissions of a rule ---- */
@@ -55,7 +55,7 @@ static struct tt_str at(yyjson_val *rule, const char *member, size_t index)
     return text.ptr ? text : TT_STR("");
 }
 
-static int missing(struct asking *asking, yyjson_val *rule)
+static int missing(struct checker *checker, yyjson_val *rule)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
@@ -65,50 +65,50 @@ static int missing(struct asking *asking, yyjson_val *rule)
     if (text.len > RULE_SHOWN_MAX) {
         text.ptr[RULE_SHOWN_MAX] = '\0';
     }
-    return forbid(asking->object, text.ptr, asking->err);
+    return forbid(checker->object, text.ptr, checker->err);
 }
 
-static int ask(struct asking *asking, yyjson_val *rule, const struct tt_rbac_request *question)
+static int check_permission(struct checker *checker, yyjson_val *rule, const struct tt_rbac_request *request)
 {
-    if (++asking->questions > QUESTIONS_MAX) {
-        return forbid(asking->object,
+    if (++checker->check_count > CHECKS_MAX) {
+        return forbid(checker->object,
                       "its rules expand to too many permissions to check: split the role, or obtain the verb escalate",
-                      asking->err);
+                      checker->err);
     }
-    return tt_admission_may(asking->admission, question) ? TT_OK : missing(asking, rule);
+    return tt_admission_allows(checker->admission, request) ? TT_OK : missing(checker, rule);
 }
 
 /* Splits a name such as "pods/log" into resource and subresource, as in a request. */
-static void split(struct tt_str resource, struct tt_rbac_request *question)
+static void split(struct tt_str resource, struct tt_rbac_request *request)
 {
     ptrdiff_t slash = tt_str_find(resource, '/');
-    question->resource = slash < 0 ? resource : tt_str_head(resource, (size_t)slash);
-    question->subresource = slash < 0 ? TT_STR("") : tt_str_skip(resource, (size_t)slash + 1);
+    request->resource = slash < 0 ? resource : tt_str_head(resource, (size_t)slash);
+    request->subresource = slash < 0 ? TT_STR("") : tt_str_skip(resource, (size_t)slash + 1);
 }
 
-static int ask_verb(struct asking *asking, yyjson_val *rule, struct tt_str verb)
+static int check_verb(struct checker *checker, yyjson_val *rule, struct tt_str verb)
 {
     size_t names = count_of(rule, "resourceNames");
-    struct tt_rbac_request question = {.verb = verb, .ns = asking->ns, .every_name = names == 0};
+    struct tt_rbac_request request = {.verb = verb, .ns = checker->ns, .every_name = names == 0};
     int r = TT_OK;
     for (size_t g = 0; r == TT_OK && g < count_of(rule, "apiGroups"); g++) {
-        question.group = at(rule, "apiGroups", g);
+        request.group = at(rule, "apiGroups", g);
         for (size_t i = 0; r == TT_OK && i < count_of(rule, "resources"); i++) {
-            split(at(rule, "resources", i), &question);
+            split(at(rule, "resources", i), &request);
             for (size_t n = 0; r == TT_OK && n < (names > 0 ? names : 1); n++) {
-                question.name = names > 0 ? at(rule, "resourceNames", n) : TT_STR("");
-                r = ask(asking, rule, &question);
+                request.name = names > 0 ? at(rule, "resourceNames", n) : TT_STR("");
+                r = check_permission(checker, rule, &request);
             }
         }
     }
     for (size_t i = 0; r == TT_OK && i < count_of(rule, "nonResourceURLs"); i++) {
         const struct tt_rbac_request path = {.verb = verb, .path = at(rule, "nonResourceURLs", i)};
-        r = ask(asking, rule, &path);
+        r = check_permission(checker, rule, &path);
     }
     return r;
 }
 
-static int ask_rules(struct asking *asking, yyjson_val *rules)
+static int check_rules(struct checker *checker, yyjson_val *rules)
 {
     size_t i, n;
     yyjson_val *rule;
@@ -116,95 +116,95 @@ static int ask_rules(struct asking *asking, yyjson_val *rules)
     yyjson_arr_foreach(rules, i, n, rule)
     {
         for (size_t v = 0; r == TT_OK && v < count_of(rule, "verbs"); v++) {
-            r = ask_verb(asking, rule, at(rule, "verbs", v));
+            r = check_verb(checker, rule, at(rule, "verbs", v));
         }
     }
     return r;
 }
 
-static int ask_everything(struct asking *asking)
+static int check_everything(struct checker *checker)
 {
     yyjson_doc *doc = NULL;
-    int r = tt_json_read(asking->admission->arena,
+    int r = tt_json_read(checker->admission->arena,
                          TT_STR("[{\"verbs\":[\"*\"],\"apiGroups\":[\"*\"],\"resources\":[\"*\"]},"
                                 "{\"verbs\":[\"*\"],\"nonResourceURLs\":[\"*\"]}]"),
-                         &doc, asking->err);
-    return r ? r : ask_rules(asking, yyjson_doc_get_root(doc));
+                         &doc, checker->err);
+    return r ? r : check_rules(checker, yyjson_doc_get_root(doc));
 }
 
 /* ---- roles ---- */
 
-static int admit_role(struct asking *asking, const struct tt_object *object)
+static int admit_role(struct checker *checker, const struct tt_object *object)
 {
-    struct tt_admission *admission = asking->admission;
+    struct tt_admission *admission = checker->admission;
     yyjson_mut_val *aggregation = yyjson_mut_obj_get(object->root, "aggregationRule");
     yyjson_mut_val *rules = yyjson_mut_obj_get(object->root, "rules");
     TT_AUTO_BUF struct tt_buf text = {0};
     yyjson_doc *doc = NULL;
-    asking->ns = tt_object_namespace(object);
-    if (may_do(admission, "escalate", asking->ns.len > 0 ? "roles" : "clusterroles", asking->ns,
+    checker->ns = tt_object_namespace(object);
+    if (may_do(admission, "escalate", checker->ns.len > 0 ? "roles" : "clusterroles", checker->ns,
                tt_object_name(object))) {
         return TT_OK;
     }
     if (yyjson_mut_is_obj(aggregation)) {
-        return ask_everything(asking);
+        return check_everything(checker);
     }
     if (!rules) {
         return TT_OK;
     }
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_json_mut_write(&text, rules);
-    int r = tt_buf_ok(&text) ? tt_json_read(admission->arena, tt_buf_view(&text), &doc, asking->err)
-                             : TT_FAIL(asking->err, TT_ETOOLARGE, "the request is too large");
-    return r ? r : ask_rules(asking, yyjson_doc_get_root(doc));
+    int r = tt_buf_ok(&text) ? tt_json_read(admission->arena, tt_buf_view(&text), &doc, checker->err)
+                             : TT_FAIL(checker->err, TT_ETOOLARGE, "the request is too large");
+    return r ? r : check_rules(checker, yyjson_doc_get_root(doc));
 }
 
 /* ---- bindings ---- */
 
-static bool ask_part(void *ctx, const struct tt_rbac_grant *grant)
+static bool check_part(void *ctx, const struct tt_rbac_grant *grant)
 {
-    struct asking *asking = ctx;
+    struct checker *checker = ctx;
     const struct tt_item *part = grant->part ? grant->part : grant->role;
     yyjson_doc *doc = NULL;
-    if (!admission_rely_on_grant(asking->admission, grant)) {
-        asking->code =
-            forbid(asking->object, "its role aggregates too many roles: obtain the verb bind on it",
-                   asking->err);
+    if (!admission_rely_on_grant(checker->admission, grant)) {
+        checker->code =
+            forbid(checker->object, "its role aggregates too many roles: obtain the verb bind on it",
+                   checker->err);
     } else {
-        asking->code = tt_json_read(asking->admission->arena, part->value.bytes, &doc, asking->err);
+        checker->code = tt_json_read(checker->admission->arena, part->value.bytes, &doc, checker->err);
     }
-    if (asking->code == TT_OK) {
-        asking->code = ask_rules(asking, yyjson_obj_get(yyjson_doc_get_root(doc), "rules"));
+    if (checker->code == TT_OK) {
+        checker->code = check_rules(checker, yyjson_obj_get(yyjson_doc_get_root(doc), "rules"));
     }
-    return asking->code == TT_OK;
+    return checker->code == TT_OK;
 }
 
-static int admit_binding(struct asking *asking, const struct tt_object *object)
+static int admit_binding(struct checker *checker, const struct tt_object *object)
 {
-    struct tt_admission *admission = asking->admission;
+    struct tt_admission *admission = checker->admission;
     struct tt_str name = tt_json_mut_get_str(object->root, "roleRef.name");
     bool is_role = tt_str_eq_c(tt_json_mut_get_str(object->root, "roleRef.kind"), "Role");
     const char *resource = is_role ? "roles" : "clusterroles";
-    asking->ns = tt_object_namespace(object);
-    if (may_do(admission, "bind", resource, asking->ns, name)) {
+    checker->ns = tt_object_namespace(object);
+    if (may_do(admission, "bind", resource, checker->ns, name)) {
         return TT_OK;
     }
     const struct tt_object_ref ref = {TT_STR(TT_RBAC_GROUP), tt_str_c(resource),
-                                      is_role ? asking->ns : TT_STR(""), name};
+                                      is_role ? checker->ns : TT_STR(""), name};
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_object(&key, &ref, asking->err);
+    int r = tt_key_object(&key, &ref, checker->err);
     if (r) {
         return r;
     }
-    if (!admission->rbac || !tt_rbac_parts(admission->rbac, tt_buf_view(&key), ask_part, asking)) {
-        return TT_FAIL(asking->err, TT_ENOTFOUND, "%s." TT_RBAC_GROUP " \"%.*s\" not found",
+    if (!admission->rbac || !tt_rbac_parts(admission->rbac, tt_buf_view(&key), check_part, checker)) {
+        return TT_FAIL(checker->err, TT_ENOTFOUND, "%s." TT_RBAC_GROUP " \"%.*s\" not found",
                        resource, TT_STR_ARG(name));
     }
-    return asking->code;
+    return checker->code;
 }
 
-static int rights_create(struct tt_admission *admission, struct tt_object *object,
+static int rbac_create(struct tt_admission *admission, struct tt_object *object,
                          struct tt_err *err)
 {
     if (!admission->subject) {
@@ -212,17 +212,17 @@ static int rights_create(struct tt_admission *admission, struct tt_object *objec
     }
     struct tt_err own;
     tt_err_init(&own);
-    struct asking asking = {.admission = admission, .object = object, .err = err ? err : &own};
+    struct checker checker = {.admission = admission, .object = object, .err = err ? err : &own};
     bool is_role = tt_str_eq_c(object->kind->plural, "roles") ||
                    tt_str_eq_c(object->kind->plural, "clusterroles");
-    return is_role ? admit_role(&asking, object) : admit_binding(&asking, object);
+    return is_role ? admit_role(&checker, object) : admit_binding(&checker, object);
 }
 
-static int rights_update(struct tt_admission *admission, struct tt_object *object,
+static int rbac_update(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err)
 {
     (void)old; /* the writer grants all rules, including existing ones */
-    return rights_create(admission, object, err);
+    return rbac_create(admission, object, err);
 }
 
 const struct tt_admission_plugin admission_roles_plugin = {
@@ -231,6 +231,6 @@ const struct tt_admission_plugin admission_roles_plugin = {
                   ADMISSION_RESOURCE(TT_RBAC_GROUP, "rolebindings"),
                   ADMISSION_RESOURCE(TT_RBAC_GROUP, "clusterroles"),
                   ADMISSION_RESOURCE(TT_RBAC_GROUP, "clusterrolebindings")},
-    .on_create = rights_create,
-    .on_update = rights_update,
+    .on_create = rbac_create,
+    .on_update = rbac_update,
 };

@@ -4,28 +4,28 @@
 static int merge_selector(const struct tt_admission *admission, struct tt_object *pod,
                           yyjson_val *selector, struct tt_err *err)
 {
-    yyjson_mut_val *wanted = tt_json_mut_get(pod->root, "spec.nodeSelector");
+    yyjson_mut_val *merged = tt_json_mut_get(pod->root, "spec.nodeSelector");
     yyjson_val *key;
     yyjson_val *value;
     size_t i, n;
-    if (wanted == NULL && yyjson_obj_size(selector) > 0) {
-        wanted = yyjson_mut_obj(pod->doc);
-        if (!tt_json_set(pod->doc, pod->root, "spec.nodeSelector", wanted)) {
+    if (merged == NULL && yyjson_obj_size(selector) > 0) {
+        merged = yyjson_mut_obj(pod->doc);
+        if (!tt_json_set(pod->doc, pod->root, "spec.nodeSelector", merged)) {
             return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
         }
     }
     yyjson_obj_foreach(selector, i, n, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
-        struct tt_str has = tt_json_mut_str_of(tt_json_member(wanted, name));
-        if (has.ptr != NULL && !tt_str_eq(has, tt_json_str_of(value))) {
+        struct tt_str existing = tt_json_mut_str_of(tt_json_member(merged, name));
+        if (existing.ptr != NULL && !tt_str_eq(existing, tt_json_str_of(value))) {
             return TT_FAIL(err, TT_EFORBIDDEN,
                            "%s is forbidden: conflict: runtimeClass.scheduling.nodeSelector[%.*s] "
                            "= %.*s; pod.spec.nodeSelector[%.*s] = %.*s",
                            admission_title(pod, admission->arena), TT_STR_ARG(name),
-                           TT_STR_ARG(tt_json_str_of(value)), TT_STR_ARG(name), TT_STR_ARG(has));
+                           TT_STR_ARG(tt_json_str_of(value)), TT_STR_ARG(name), TT_STR_ARG(existing));
         }
-        if (!tt_json_put_str(pod->doc, wanted, name, tt_json_str_of(value))) {
+        if (!tt_json_put_str(pod->doc, merged, name, tt_json_str_of(value))) {
             return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
         }
     }
@@ -54,14 +54,14 @@ static int set_overhead(const struct tt_admission *admission, struct tt_object *
                         yyjson_val *fixed, struct tt_err *err)
 {
     yyjson_mut_val *own = tt_json_mut_get(pod->root, "spec.overhead");
-    yyjson_mut_val *wanted = fixed != NULL ? yyjson_val_mut_copy(pod->doc, fixed) : NULL;
-    if (yyjson_mut_obj_size(own) > 0 && !tt_json_equal(own, wanted)) {
+    yyjson_mut_val *overhead = fixed != NULL ? yyjson_val_mut_copy(pod->doc, fixed) : NULL;
+    if (yyjson_mut_obj_size(own) > 0 && !tt_json_equal(own, overhead)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is forbidden: pod rejected: Pod's Overhead doesn't match RuntimeClass's "
                        "defined Overhead",
                        admission_title(pod, admission->arena));
     }
-    return wanted == NULL || tt_json_set(pod->doc, pod->root, "spec.overhead", wanted)
+    return overhead == NULL || tt_json_set(pod->doc, pod->root, "spec.overhead", overhead)
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }

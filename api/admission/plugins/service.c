@@ -15,10 +15,10 @@
 enum {
     ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
     PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
-    ADDRESSES_KEPT = 16 /* the first addresses are reserved for the cluster */
+    ADDRESSES_RESERVED = 16 /* the first addresses are reserved for the cluster */
 };
 
-struct taken {
+struct allocated {
     uint8_t *addresses; /* bitmap, in the arena */
     uint8_t *ports;     /* bitmap, starting at TT_NODE_PORT_FIRST */
 };
@@ -52,36 +52,36 @@ static struct tt_str next_value(struct tt_str *text, struct tt_str member)
     return tt_str_head(*text, size);
 }
 
-static void take_json(const struct taken *taken, struct tt_str json)
+static void mark_allocated(const struct allocated *allocated, struct tt_str json)
 {
     struct tt_str rest = json;
     struct tt_str value = next_value(&rest, TT_STR("\"clusterIP\":\""));
     uint32_t address;
     uint64_t port;
     if (tt_ipv4_parse(value, &address) && tt_cidr_has(tt_service_range(), address)) {
-        set(taken->addresses, address - TT_SERVICE_RANGE_FIRST);
+        set(allocated->addresses, address - TT_SERVICE_RANGE_FIRST);
     }
     rest = json;
     while ((value = next_value(&rest, TT_STR("\"nodePort\":"))).ptr != NULL) {
         if (tt_str_to_u64(value, &port) && port >= TT_NODE_PORT_FIRST &&
             port <= TT_NODE_PORT_LAST) {
-            set(taken->ports, (uint32_t)port - TT_NODE_PORT_FIRST);
+            set(allocated->ports, (uint32_t)port - TT_NODE_PORT_FIRST);
         }
     }
 }
 
 /* State of one scan over all Services. */
-struct look {
-    const struct taken *taken; /* borrowed; filled by the scan */
+struct scan_ctx {
+    const struct allocated *allocated; /* borrowed; filled by the scan */
     struct tt_str own_key;     /* key of the Service being written */
 };
 
-static int take_item(void *ctx, const struct tt_item *item, struct tt_err *err)
+static int visit_service(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
-    const struct look *look = ctx;
+    const struct scan_ctx *scan_ctx = ctx;
     (void)err;
-    if (!tt_str_eq(item->key, look->own_key) && item->value.codec == TT_CODEC_JSON) {
-        take_json(look->taken, item->value.bytes);
+    if (!tt_str_eq(item->key, scan_ctx->own_key) && item->value.codec == TT_CODEC_JSON) {
+        mark_allocated(scan_ctx->allocated, item->value.bytes);
     }
     return TT_OK;
 }
@@ -94,7 +94,7 @@ static bool needs_address(const struct tt_object *object)
            !tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.clusterIP"), "None");
 }
 
-static int check_address(const struct taken *taken, struct tt_str text, struct tt_err *err)
+static int check_address(const struct allocated *allocated, struct tt_str text, struct tt_err *err)
 {
     uint32_t address;
     if (!tt_ipv4_parse(text, &address) || !tt_cidr_has(tt_service_range(), address)) {
@@ -105,7 +105,7 @@ static int check_address(const struct taken *taken, struct tt_str text, struct t
             "is " TT_SERVICE_RANGE_TEXT,
             TT_STR_ARG(text), TT_STR_ARG(text));
     }
-    if (is_set(taken->addresses, address - TT_SERVICE_RANGE_FIRST)) {
+    if (is_set(allocated->addresses, address - TT_SERVICE_RANGE_FIRST)) {
         return TT_FAIL(err, TT_EINVALID,
                        "spec.clusterIPs: Invalid value: [\"%.*s\"]: failed to allocate IP %.*s: "
                        "provided IP is already allocated",
@@ -116,40 +116,40 @@ static int check_address(const struct taken *taken, struct tt_str text, struct t
 
 /* Finds a free slot, starting at an offset derived from the Service's uid, so that a released
  * address is not reused immediately. */
-static int choose(const uint8_t *bits, uint32_t count, uint32_t first, uint64_t start,
-                  uint32_t *ret_place)
+static int find_free(const uint8_t *bits, uint32_t count, uint32_t first, uint64_t start,
+                  uint32_t *ret_slot)
 {
     for (uint32_t i = 0; i < count - first; i++) {
-        uint32_t place = first + (uint32_t)((start + i) % (count - first));
-        if (!is_set(bits, place)) {
-            *ret_place = place;
+        uint32_t slot = first + (uint32_t)((start + i) % (count - first));
+        if (!is_set(bits, slot)) {
+            *ret_slot = slot;
             return TT_OK;
         }
     }
     return TT_EBUSY;
 }
 
-static int give_address(const struct taken *taken, struct tt_object *object, uint64_t start,
+static int allocate_address(const struct allocated *allocated, struct tt_object *object, uint64_t start,
                         struct tt_err *err)
 {
     char text[TT_IPV4_TEXT_SIZE];
-    uint32_t place = 0;
-    struct tt_str wanted = tt_json_mut_get_str(object->root, "spec.clusterIP");
+    uint32_t slot = 0;
+    struct tt_str requested = tt_json_mut_get_str(object->root, "spec.clusterIP");
     if (!needs_address(object)) {
         return TT_OK;
     }
-    if (wanted.len > 0) {
-        int r = check_address(taken, wanted, err);
+    if (requested.len > 0) {
+        int r = check_address(allocated, requested, err);
         if (r != TT_OK) {
             return r;
         }
-    } else if (choose(taken->addresses, ADDRESSES - 1, ADDRESSES_KEPT, start, &place) != TT_OK) {
+    } else if (find_free(allocated->addresses, ADDRESSES - 1, ADDRESSES_RESERVED, start, &slot) != TT_OK) {
         return TT_FAIL(err, TT_EBUSY, "all addresses in " TT_SERVICE_RANGE_TEXT " are allocated");
     } else {
-        tt_ipv4_format(TT_SERVICE_RANGE_FIRST + place, text);
-        wanted = tt_str_c(text);
+        tt_ipv4_format(TT_SERVICE_RANGE_FIRST + slot, text);
+        requested = tt_str_c(text);
     }
-    return tt_json_set_str(object->doc, object->root, "spec.clusterIP", wanted)
+    return tt_json_set_str(object->doc, object->root, "spec.clusterIP", requested)
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
@@ -180,49 +180,49 @@ static int set_families(struct tt_object *object, struct tt_err *err)
 
 /* ---- node ports ---- */
 
-static int give_port(const struct taken *taken, struct tt_object *object, yyjson_mut_val *port,
+static int allocate_port(const struct allocated *allocated, struct tt_object *object, yyjson_mut_val *port,
                      uint64_t start, struct tt_err *err)
 {
-    int64_t wanted = tt_json_mut_get_i64(port, "nodePort", 0);
-    uint32_t place = 0;
-    if (wanted != 0 && (wanted < TT_NODE_PORT_FIRST || wanted > TT_NODE_PORT_LAST)) {
+    int64_t requested = tt_json_mut_get_i64(port, "nodePort", 0);
+    uint32_t slot = 0;
+    if (requested != 0 && (requested < TT_NODE_PORT_FIRST || requested > TT_NODE_PORT_LAST)) {
         return TT_FAIL(err, TT_EINVALID,
                        "spec.ports[0].nodePort: Invalid value: %lld: provided port is not in the "
                        "valid range. The range of valid ports is %d-%d",
-                       (long long)wanted, TT_NODE_PORT_FIRST, TT_NODE_PORT_LAST);
+                       (long long)requested, TT_NODE_PORT_FIRST, TT_NODE_PORT_LAST);
     }
-    if (wanted != 0) {
-        place = (uint32_t)(wanted - TT_NODE_PORT_FIRST);
-        if (is_set(taken->ports, place)) {
+    if (requested != 0) {
+        slot = (uint32_t)(requested - TT_NODE_PORT_FIRST);
+        if (is_set(allocated->ports, slot)) {
             return TT_FAIL(err, TT_EINVALID,
                            "spec.ports[0].nodePort: Invalid value: %lld: provided port is already "
                            "allocated",
-                           (long long)wanted);
+                           (long long)requested);
         }
-    } else if (choose(taken->ports, PORTS, 0, start, &place) != TT_OK) {
+    } else if (find_free(allocated->ports, PORTS, 0, start, &slot) != TT_OK) {
         return TT_FAIL(err, TT_EBUSY, "all node ports are allocated");
     }
-    set(taken->ports, place);
-    return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), TT_NODE_PORT_FIRST + place)
+    set(allocated->ports, slot);
+    return tt_json_put_i64(object->doc, port, TT_STR("nodePort"), TT_NODE_PORT_FIRST + slot)
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-static int give_ports(const struct taken *taken, struct tt_object *object, uint64_t start,
+static int allocate_ports(const struct allocated *allocated, struct tt_object *object, uint64_t start,
                       struct tt_err *err)
 {
     struct tt_str type = tt_json_mut_get_str(object->root, "spec.type");
-    bool wants_ports = tt_str_eq_c(type, "NodePort") || tt_str_eq_c(type, "LoadBalancer");
+    bool needs_ports = tt_str_eq_c(type, "NodePort") || tt_str_eq_c(type, "LoadBalancer");
     size_t index;
     size_t count;
     yyjson_mut_val *port;
     int r = TT_OK;
     yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
     {
-        if (!wants_ports) {
+        if (!needs_ports) {
             (void)tt_json_remove(port, TT_STR("nodePort")); /* usually absent */
         } else if (r == TT_OK) {
-            r = give_port(taken, object, port, start + index, err);
+            r = allocate_port(allocated, object, port, start + index, err);
         }
     }
     return r;
@@ -248,14 +248,14 @@ static bool keep_port(struct tt_object *object, yyjson_mut_val *port, yyjson_mut
     return true;
 }
 
-static bool keep(struct tt_object *object, const struct tt_object *old)
+static bool keep_allocations(struct tt_object *object, const struct tt_object *old)
 {
     struct tt_str address = tt_json_mut_get_str(old->root, "spec.clusterIP");
-    bool is_outside = tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.type"), "ExternalName");
+    bool is_external = tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.type"), "ExternalName");
     size_t index;
     size_t count;
     yyjson_mut_val *port;
-    if (is_outside) {
+    if (is_external) {
         (void)tt_json_remove_path(object->root, "spec.clusterIP"); /* may be absent */
     } else if (address.len > 0 && tt_json_mut_get_str(object->root, "spec.clusterIP").len == 0 &&
                !tt_json_set_str(object->doc, object->root, "spec.clusterIP", address)) {
@@ -274,7 +274,7 @@ static bool keep(struct tt_object *object, const struct tt_object *old)
 /* ---- plugin callbacks ---- */
 
 /* Adds a write of the row that serializes all allocations. */
-static int take_turn(struct tt_admission *admission, struct tt_err *err)
+static int serialize_allocations(struct tt_admission *admission, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
@@ -283,14 +283,14 @@ static int take_turn(struct tt_admission *admission, struct tt_err *err)
     if (copy == NULL) {
         return r ? r : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
-    const struct tt_txn_op turn = {.kind = TT_OP_PUT,
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
                                    .key = tt_str(copy, key.len),
                                    .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
-    return tt_admission_also(admission, &turn, err);
+    return tt_admission_add_op(admission, &put, err);
 }
 
 /* Reports whether the fields that determine the allocation are unchanged. */
-static bool is_settled(const struct tt_object *object, const struct tt_object *old)
+static bool is_unchanged(const struct tt_object *object, const struct tt_object *old)
 {
     static const char *const paths[] = {"spec.type", "spec.clusterIP", "spec.ports"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
@@ -304,14 +304,14 @@ static bool is_settled(const struct tt_object *object, const struct tt_object *o
 
 static int admit(struct tt_admission *admission, struct tt_object *service, struct tt_err *err)
 {
-    struct taken taken = {tt_arena_alloc(admission->arena, ADDRESSES / 8),
+    struct allocated allocated = {tt_arena_alloc(admission->arena, ADDRESSES / 8),
                           tt_arena_alloc(admission->arena, PORTS / 8 + 1)};
     TT_AUTO_BUF struct tt_buf key = {0};
-    if (taken.addresses == NULL || taken.ports == NULL) {
+    if (allocated.addresses == NULL || allocated.ports == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
-    memset(taken.addresses, 0, ADDRESSES / 8);
-    memset(taken.ports, 0, PORTS / 8 + 1);
+    memset(allocated.addresses, 0, ADDRESSES / 8);
+    memset(allocated.ports, 0, PORTS / 8 + 1);
     const struct tt_object_ref own = {.resource = service->kind->plural,
                                       .ns =
                                           tt_json_mut_get_str(service->root, "metadata.namespace"),
@@ -320,12 +320,12 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     int r = tt_key_object(&key, &own, err);
     const struct tt_object_ref all = {.resource = TT_STR("services")};
-    struct look look = {&taken, tt_buf_view(&key)};
-    r = r != TT_OK ? r : admission_each(admission, &all, take_item, &look, err);
-    r = r != TT_OK ? r : give_address(&taken, service, start, err);
-    r = r != TT_OK ? r : give_ports(&taken, service, start, err);
+    struct scan_ctx scan_ctx = {&allocated, tt_buf_view(&key)};
+    r = r != TT_OK ? r : admission_each(admission, &all, visit_service, &scan_ctx, err);
+    r = r != TT_OK ? r : allocate_address(&allocated, service, start, err);
+    r = r != TT_OK ? r : allocate_ports(&allocated, service, start, err);
     r = r != TT_OK ? r : set_families(service, err);
-    return r != TT_OK ? r : take_turn(admission, err);
+    return r != TT_OK ? r : serialize_allocations(admission, err);
 }
 
 static int service_create(struct tt_admission *admission, struct tt_object *service,
@@ -337,10 +337,10 @@ static int service_create(struct tt_admission *admission, struct tt_object *serv
 static int service_update(struct tt_admission *admission, struct tt_object *service,
                           const struct tt_object *old, struct tt_err *err)
 {
-    if (!keep(service, old)) {
+    if (!keep_allocations(service, old)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
-    return is_settled(service, old) ? set_families(service, err) : admit(admission, service, err);
+    return is_unchanged(service, old) ? set_families(service, err) : admit(admission, service, err);
 }
 
 const struct tt_admission_plugin admission_service_plugin = {

@@ -23,7 +23,7 @@ static int pod_create(struct tt_admission *admission, struct tt_object *object, 
     int r = tt_token_find(&source, "serviceaccounts", account.ns, tt_pod_account_name(object->root),
                           &account.object, err);
     if (r == TT_OK) {
-        r = tt_pod_take_account(object->doc, object->root, &account, err);
+        r = tt_pod_apply_account(object->doc, object->root, &account, err);
     }
     if (r == TT_EFORBIDDEN) {
         return TT_WRAP(err, r, "pods \"%.*s\" is forbidden", TT_STR_ARG(tt_object_name(object)));

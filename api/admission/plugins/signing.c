@@ -63,22 +63,22 @@ static int signing_create(struct tt_admission *admission, struct tt_object *requ
 }
 
 /* Checks the verb on one signer, or on the wildcard for its domain. */
-static bool may(struct tt_admission *admission, const char *verb, struct tt_str signer)
+static bool is_allowed(struct tt_admission *admission, const char *verb, struct tt_str signer)
 {
     struct tt_str rest = signer, domain;
-    struct tt_rbac_request question = {.verb = tt_str_c(verb),
+    struct tt_rbac_request attributes = {.verb = tt_str_c(verb),
                                        .group = TT_STR("certificates.k8s.io"),
                                        .resource = TT_STR("signers"),
                                        .subresource = TT_STR(""),
                                        .ns = TT_STR(""),
                                        .name = signer};
-    if (admission->subject == NULL || tt_admission_may(admission, &question)) {
+    if (admission->subject == NULL || tt_admission_allows(admission, &attributes)) {
         return true;
     }
     (void)tt_str_cut(&rest, '/', &domain); /* the schema requires a name */
     const char *all = tt_arena_printf(admission->arena, "%.*s/*", TT_STR_ARG(domain));
-    question.name = tt_str_c(all);
-    return all != NULL && tt_admission_may(admission, &question);
+    attributes.name = tt_str_c(all);
+    return all != NULL && tt_admission_allows(admission, &attributes);
 }
 
 static bool is_same(const struct tt_object *a, const struct tt_object *b, const char *type)
@@ -96,8 +96,8 @@ static int signing_status(struct tt_admission *admission, struct tt_object *requ
     bool signs = !is_same(request, old, "Failed") ||
                  !tt_str_eq(tt_json_mut_get_str(request->root, certificate),
                             tt_json_mut_get_str(old->root, certificate));
-    const char *verb = decides && !may(admission, "approve", signer) ? "approve"
-                       : signs && !may(admission, "sign", signer)    ? "sign"
+    const char *verb = decides && !is_allowed(admission, "approve", signer) ? "approve"
+                       : signs && !is_allowed(admission, "sign", signer)    ? "sign"
                                                                      : NULL;
     return verb == NULL
                ? TT_OK

@@ -19,56 +19,56 @@
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
 
 /* State for checking one stack, which may be nested. */
-struct judge {
+struct checker {
     struct tt_admission *admission; /* borrowed */
     struct tt_arena *scratch;       /* borrowed */
     struct tt_graph graph;
-    const struct tt_part *part;     /* current resource; NULL for spec.outputs */
+    const struct tt_stack_resource *part;     /* current resource; NULL for spec.outputs */
     struct tt_err *err;             /* may be NULL */
 };
 
-static int judge_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
+static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
                        yyjson_val *spec, struct tt_err *err);
 
-static int missing(const struct judge *judge, const char *verb, const struct tt_object_ref *ref,
+static int forbid(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
                    struct tt_err *err)
 {
     struct tt_str name = ref->name.len > 0 ? ref->name : TT_STR("*");
-    bool is_part = judge->part != NULL;
+    bool is_part = checker->part != NULL;
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "stacks." TT_STACK_GROUP ": its %s%.*s requires permission to %s %.*s%s%.*s \"%.*s\"%s%.*s",
                    is_part ? "resource " : "spec.outputs",
-                   TT_STR_ARG(is_part ? judge->part->name : TT_STR("")), verb,
+                   TT_STR_ARG(is_part ? checker->part->name : TT_STR("")), verb,
                    TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "", TT_STR_ARG(ref->group),
                    TT_STR_ARG(name), ref->ns.len > 0 ? " in " : "", TT_STR_ARG(ref->ns));
 }
 
-static int ask(const struct judge *judge, const char *verb, const struct tt_object_ref *ref,
+static int authorize_verb(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
                struct tt_err *err)
 {
     bool is_create = strcmp(verb, "create") == 0;
-    const struct tt_rbac_request question = {.verb = tt_str_c(verb),
+    const struct tt_rbac_request request = {.verb = tt_str_c(verb),
                                              .group = ref->group,
                                              .resource = ref->resource,
                                              .subresource = TT_STR(""),
                                              .ns = ref->ns,
                                              .name = is_create ? TT_STR("") : ref->name};
-    return tt_admission_may(judge->admission, &question) ? TT_OK : missing(judge, verb, ref, err);
+    return tt_admission_allows(checker->admission, &request) ? TT_OK : forbid(checker, verb, ref, err);
 }
 
 /* A reference to an object outside the stack requires permission to read that object. */
-static int judge_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+static int authorize_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
 {
-    const struct judge *judge = ctx;
+    const struct checker *checker = ctx;
     struct tt_reference reference;
     (void)path;
     if (!tt_reference_parse(text, &reference) || reference.kind != TT_REFERENCE_OBJECT) {
         return TT_OK;
     }
-    const struct tt_kind *kind = tt_graph_kind(&judge->graph, reference.type);
+    const struct tt_kind *kind = tt_graph_kind(&checker->graph, reference.type);
     const struct tt_object_ref ref = {
-        kind->group, kind->plural, kind->namespaced ? judge->graph.ns : TT_STR(""), reference.name};
-    return ask(judge, "get", &ref, judge->err);
+        kind->group, kind->plural, kind->namespaced ? checker->graph.ns : TT_STR(""), reference.name};
+    return authorize_verb(checker, "get", &ref, checker->err);
 }
 
 static int found_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
@@ -80,42 +80,42 @@ static int found_reference(void *ctx, struct tt_str text, const struct tt_field_
 }
 
 /* Rejects references in a field, because their resolved values would bypass authorization. */
-static int check_written_out(const struct judge *judge, const char *field, struct tt_err *err)
+static int check_literal(const struct checker *checker, const char *field, struct tt_err *err)
 {
     const struct tt_reference_visit visit = {found_reference, NULL};
-    yyjson_val *spec = yyjson_obj_get(judge->part->object, "spec");
+    yyjson_val *spec = yyjson_obj_get(checker->part->object, "spec");
     return !yyjson_is_str(spec) &&
                    tt_references_each(NULL, yyjson_obj_get(spec, field), NULL, &visit) == 0
                ? TT_OK
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "stacks." TT_STACK_GROUP ": spec.%s of resource %.*s must be literal, without references, so that it can be authorized",
-                         field, TT_STR_ARG(judge->part->name));
+                         field, TT_STR_ARG(checker->part->name));
 }
 
 /* Merges `object` with the stored object, as model/stack/change.c will, so that unspecified fields
  * keep their values. A change to an existing Placement is authorized as an update by the stack's
  * writer. */
-static int merge_stored(const struct judge *judge, struct tt_object *object, struct tt_err *err)
+static int merge_stored(const struct checker *checker, struct tt_object *object, struct tt_err *err)
 {
     const struct tt_kind *kind = object->kind;
     struct tt_object merged;
     yyjson_mut_val *last = NULL;
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_object(&key, &judge->part->ref, err);
+    int r = tt_key_object(&key, &checker->part->ref, err);
     const struct tt_item *item =
-        r == TT_OK ? tt_version_get(judge->admission->version, tt_buf_view(&key)) : NULL;
+        r == TT_OK ? tt_version_get(checker->admission->version, tt_buf_view(&key)) : NULL;
     if (item == NULL) {
         return r;
     }
-    r = tt_object_stored(kind, judge->scratch, item->value.bytes, 0, &merged, err);
+    r = tt_object_stored(kind, checker->scratch, item->value.bytes, 0, &merged, err);
     if (r == TT_OK && admission_plugin_applies(&admission_placement_plugin, kind)) {
-        r = admission_placement_plugin.on_update(judge->admission, object, &merged, err);
+        r = admission_placement_plugin.on_update(checker->admission, object, &merged, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    tt_applied_get(judge->scratch, merged.root, &last);
+    tt_applied_get(checker->scratch, merged.root, &last);
     r = tt_applied_merge(kind->has_strategic ? kind->type : NULL, merged.doc, merged.root, last,
                          object->root, err);
     *object = merged;
@@ -123,7 +123,7 @@ static int merge_stored(const struct judge *judge, struct tt_object *object, str
 }
 
 /* Returns the field through which objects of this kind grant access, or NULL if there is none. */
-static const char *gift_of(const struct tt_kind *kind)
+static const char *grant_field(const struct tt_kind *kind)
 {
     bool is_binding = tt_str_ends(kind->plural, TT_STR("bindings"));
     return admission_plugin_applies(&admission_stack_plugin, kind)      ? "spec.resources"
@@ -137,17 +137,17 @@ static const char *gift_of(const struct tt_kind *kind)
  * users could set it at any time while the stack keeps writing the rest. Adopting a stack also
  * requires a superuser, because its previous resources are deleted without an authorization
  * check. */
-static int check_named(const struct judge *judge, struct tt_err *err)
+static int check_specified(const struct checker *checker, struct tt_err *err)
 {
-    const struct tt_part *part = judge->part;
-    const char *field = gift_of(part->kind);
-    yyjson_val *gift = field != NULL ? tt_json_get(part->object, field) : NULL;
-    bool is_named = gift != NULL && !yyjson_is_null(gift);
-    bool is_taken = part->may_adopt && tt_kind_is_stack(part->kind);
-    if (field == NULL || (is_named && !is_taken) || admission_may_do_everything(judge->admission)) {
+    const struct tt_stack_resource *part = checker->part;
+    const char *field = grant_field(part->kind);
+    yyjson_val *granted = field != NULL ? tt_json_get(part->object, field) : NULL;
+    bool is_specified = granted != NULL && !yyjson_is_null(granted);
+    bool is_adopted = part->may_adopt && tt_kind_is_stack(part->kind);
+    if (field == NULL || (is_specified && !is_adopted) || admission_is_superuser(checker->admission)) {
         return TT_OK;
     }
-    return is_taken ? TT_FAIL(err, TT_EFORBIDDEN,
+    return is_adopted ? TT_FAIL(err, TT_EFORBIDDEN,
                               "stacks." TT_STACK_GROUP ": resource %.*s adopts a stack, which requires all permissions",
                               TT_STR_ARG(part->name))
                     : TT_FAIL(err, TT_EFORBIDDEN,
@@ -156,144 +156,144 @@ static int check_named(const struct judge *judge, struct tt_err *err)
 }
 
 /* Checks that the fields through which the resource grants access are literal. */
-static int check_gifts(const struct judge *judge, struct tt_err *err)
+static int check_literal_grants(const struct checker *checker, struct tt_err *err)
 {
     static const char *const of_policies[] = {"paramKind", "paramRef", "policyName"};
-    const struct tt_kind *kind = judge->part->kind;
+    const struct tt_kind *kind = checker->part->kind;
     if (admission_plugin_applies(&admission_placement_plugin, kind)) {
-        int r = check_written_out(judge, "kinds", err);
+        int r = check_literal(checker, "kinds", err);
         if (r != TT_OK) {
             return r;
         }
-        return check_written_out(judge, "siteNames", err);
+        return check_literal(checker, "siteNames", err);
     }
     if (admission_plugin_applies(&admission_provider_plugin, kind)) {
-        return check_written_out(judge, "secrets", err);
+        return check_literal(checker, "secrets", err);
     }
     bool is_policy = admission_plugin_applies(&admission_webhook_configuration_plugin, kind);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && is_policy && i < 3; i++) {
-        r = check_written_out(judge, of_policies[i], err);
+        r = check_literal(checker, of_policies[i], err);
     }
     return r;
 }
 
-static int judge_content(const struct judge *judge, struct tt_object *object, struct tt_err *err)
+static int authorize_content(const struct checker *checker, struct tt_object *object, struct tt_err *err)
 {
-    const struct tt_kind *kind = judge->part->kind;
+    const struct tt_kind *kind = checker->part->kind;
     if (admission_plugin_applies(&admission_placement_plugin, kind)) {
-        return admission_placement_plugin.on_create(judge->admission, object, err);
+        return admission_placement_plugin.on_create(checker->admission, object, err);
     }
     if (admission_plugin_applies(&admission_provider_plugin, kind)) {
-        return admission_provider_plugin.on_create(judge->admission, object, err);
+        return admission_provider_plugin.on_create(checker->admission, object, err);
     }
     if (admission_plugin_applies(&admission_webhook_configuration_plugin, kind)) {
-        return admission_policy_rights(judge->admission, object, err);
+        return admission_policy_authorize(checker->admission, object, err);
     }
-    return admission_roles_plugin.on_create(judge->admission, object, err);
+    return admission_roles_plugin.on_create(checker->admission, object, err);
 }
 
 /* Authorizes what the resource grants: roles and bindings grant permissions, Placements send
  * objects to other clusters, Providers pass Secrets to executables, and policies reveal parameters
  * in their messages. */
-static int judge_rights(const struct judge *judge, struct tt_err *err)
+static int authorize_grants(const struct checker *checker, struct tt_err *err)
 {
-    const struct tt_kind *kind = judge->part->kind;
-    struct tt_object object = {.kind = kind, .arena = judge->scratch};
+    const struct tt_kind *kind = checker->part->kind;
+    struct tt_object object = {.kind = kind, .arena = checker->scratch};
     if (!admission_plugin_applies(&admission_placement_plugin, kind) &&
         !admission_plugin_applies(&admission_provider_plugin, kind) &&
         !admission_plugin_applies(&admission_webhook_configuration_plugin, kind) &&
         !tt_str_eq_c(object.kind->group, TT_RBAC_GROUP)) {
         return TT_OK;
     }
-    int r = check_gifts(judge, err);
-    r = r == TT_OK ? tt_json_mutable(judge->scratch, judge->part->object, &object.doc, err) : r;
+    int r = check_literal_grants(checker, err);
+    r = r == TT_OK ? tt_json_mutable(checker->scratch, checker->part->object, &object.doc, err) : r;
     if (r != TT_OK) {
         return r;
     }
     object.root = yyjson_mut_doc_get_root(object.doc);
-    if (!tt_json_set_str(object.doc, object.root, "metadata.name", judge->part->ref.name) ||
-        (judge->part->ref.ns.len > 0 &&
-         !tt_json_set_str(object.doc, object.root, "metadata.namespace", judge->part->ref.ns))) {
+    if (!tt_json_set_str(object.doc, object.root, "metadata.name", checker->part->ref.name) ||
+        (checker->part->ref.ns.len > 0 &&
+         !tt_json_set_str(object.doc, object.root, "metadata.namespace", checker->part->ref.ns))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
     if (admission_plugin_applies(&admission_placement_plugin, kind)) {
         /* Check before merging too: other users may later remove the sites that they added. */
-        r = judge_content(judge, &object, err);
+        r = authorize_content(checker, &object, err);
     }
-    r = r == TT_OK ? merge_stored(judge, &object, err) : r;
-    return r == TT_OK ? judge_content(judge, &object, err) : r;
+    r = r == TT_OK ? merge_stored(checker, &object, err) : r;
+    return r == TT_OK ? authorize_content(checker, &object, err) : r;
 }
 
 /* A resource that is created before its predecessor is deleted has many names, so it requires
  * permissions on the whole kind. */
-static struct tt_object_ref reach_of(const struct tt_part *part)
+static struct tt_object_ref scope_of(const struct tt_stack_resource *part)
 {
     struct tt_object_ref ref = part->ref;
-    ref.name = part->is_made_first ? TT_STR("") : ref.name;
+    ref.name = part->creates_first ? TT_STR("") : ref.name;
     return ref;
 }
 
-static int judge_part(struct judge *judge, const struct tt_part *part, struct tt_err *err)
+static int authorize_resource(struct checker *checker, const struct tt_stack_resource *part, struct tt_err *err)
 {
     static const char *const verbs[] = {"get", "create", "update", "delete"};
-    const struct tt_reference_visit visit = {judge_reference, judge};
-    const struct tt_object_ref ref = reach_of(part);
+    const struct tt_reference_visit visit = {authorize_reference, checker};
+    const struct tt_object_ref ref = scope_of(part);
     int r = TT_OK;
-    judge->part = part;
+    checker->part = part;
     for (size_t i = 0; r == TT_OK && i < sizeof verbs / sizeof verbs[0]; i++) {
-        r = ask(judge, verbs[i], &ref, err);
+        r = authorize_verb(checker, verbs[i], &ref, err);
     }
     r = r == TT_OK ? tt_references_each(part->kind, part->object, NULL, &visit) : r;
-    r = r == TT_OK ? check_named(judge, err) : r;
-    r = r == TT_OK ? judge_rights(judge, err) : r;
+    r = r == TT_OK ? check_specified(checker, err) : r;
+    r = r == TT_OK ? authorize_grants(checker, err) : r;
     return r == TT_OK && tt_kind_is_stack(part->kind)
-               ? judge_stack(judge->admission, judge->scratch, part->ref.ns,
+               ? authorize_stack(checker->admission, checker->scratch, part->ref.ns,
                              yyjson_obj_get(part->object, "spec"), err)
                : r;
 }
 
-static int read_from(struct judge *judge, struct tt_graph_source source, struct tt_err *err)
+static int read_from(struct checker *checker, struct tt_graph_source source, struct tt_err *err)
 {
     struct tt_issues issues;
-    source.arena = judge->scratch;
-    source.kinds = judge->admission->kinds;
-    tt_issues_init(&issues, judge->scratch);
-    return tt_graph_read(&source, &issues, &judge->graph, err);
+    source.arena = checker->scratch;
+    source.kinds = checker->admission->kinds;
+    tt_issues_init(&issues, checker->scratch);
+    return tt_graph_read(&source, &issues, &checker->graph, err);
 }
 
-static int read_graph(struct judge *judge, struct tt_str ns, yyjson_val *spec, struct tt_err *err)
+static int read_graph(struct checker *checker, struct tt_str ns, yyjson_val *spec, struct tt_err *err)
 {
-    return read_from(judge, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
+    return read_from(checker, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
 }
 
 /* Authorizes every resource in the checker's graph, and the `outputs` of the same spec. */
-static int judge_graph(struct judge *judge, yyjson_val *outputs, struct tt_err *err)
+static int authorize_graph(struct checker *checker, yyjson_val *outputs, struct tt_err *err)
 {
     int r = TT_OK;
-    for (uint32_t i = 0; r == TT_OK && i < judge->graph.part_count; i++) {
-        r = judge_part(judge, &judge->graph.parts[i], err);
+    for (uint32_t i = 0; r == TT_OK && i < checker->graph.resource_count; i++) {
+        r = authorize_resource(checker, &checker->graph.resources[i], err);
     }
-    const struct tt_reference_visit visit = {judge_reference, judge};
-    judge->part = NULL;
+    const struct tt_reference_visit visit = {authorize_reference, checker};
+    checker->part = NULL;
     return r == TT_OK ? tt_references_each(NULL, outputs, NULL, &visit) : r;
 }
 
 /* Nested stacks are embedded in the outer stack's JSON, so the document depth limit bounds the
  * recursion. */
-static int judge_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
+static int authorize_stack(struct tt_admission *admission, struct tt_arena *scratch, struct tt_str ns,
                        yyjson_val *spec, struct tt_err *err)
 {
-    struct judge judge = {.admission = admission, .scratch = scratch, .err = err};
-    int r = read_graph(&judge, ns, spec, err);
-    return r == TT_OK ? judge_graph(&judge, yyjson_obj_get(spec, "outputs"), err) : r;
+    struct checker checker = {.admission = admission, .scratch = scratch, .err = err};
+    int r = read_graph(&checker, ns, spec, err);
+    return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
 }
 
-static int judge_gone(struct judge *before, const struct tt_part *part, struct tt_err *err)
+static int authorize_delete(struct checker *before, const struct tt_stack_resource *part, struct tt_err *err)
 {
-    const struct tt_object_ref ref = reach_of(part);
+    const struct tt_object_ref ref = scope_of(part);
     before->part = part;
-    int r = ask(before, "delete", &ref, err);
+    int r = authorize_verb(before, "delete", &ref, err);
     return r != TT_OK || !part->is_protected
                ? r
                : TT_FAIL(err, TT_EFORBIDDEN,
@@ -301,37 +301,37 @@ static int judge_gone(struct judge *before, const struct tt_part *part, struct t
                          TT_STR_ARG(part->name));
 }
 
-static int judge_leaving(struct judge *before, const struct tt_graph *after, struct tt_err *err);
+static int authorize_removals(struct checker *before, const struct tt_graph *after, struct tt_err *err);
 
 /* Authorizes the deletion of resources from a nested stack. `kept` is the new state of that stack,
  * or NULL if it is removed. */
-static int judge_inner(const struct judge *outer, const struct tt_part *part,
-                       const struct tt_part *kept, struct tt_err *err)
+static int authorize_nested(const struct checker *outer, const struct tt_stack_resource *part,
+                       const struct tt_stack_resource *kept, struct tt_err *err)
 {
-    struct judge before = {.admission = outer->admission, .scratch = outer->scratch};
-    struct judge now = before;
+    struct checker before = {.admission = outer->admission, .scratch = outer->scratch};
+    struct checker now = before;
     yyjson_val *spec = yyjson_obj_get(part->object, "spec");
-    bool stays = kept == NULL && (part->is_retained ||
+    bool is_retained = kept == NULL && (part->is_retained ||
                                   tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"));
-    if (stays || read_graph(&before, part->ref.ns, spec, NULL) != TT_OK) {
+    if (is_retained || read_graph(&before, part->ref.ns, spec, NULL) != TT_OK) {
         return TT_OK; /* an unreadable stack has created nothing */
     }
     int r = kept != NULL ? read_graph(&now, kept->ref.ns, yyjson_obj_get(kept->object, "spec"), err)
                          : TT_OK;
-    return r == TT_OK ? judge_leaving(&before, kept != NULL ? &now.graph : NULL, err) : r;
+    return r == TT_OK ? authorize_removals(&before, kept != NULL ? &now.graph : NULL, err) : r;
 }
 
 /* Authorizes the deletion of each resource that is missing from `after`, or of all resources if
  * `after` is NULL. Recursion is bounded as in authorize_stack. */
-static int judge_leaving(struct judge *before, const struct tt_graph *after, struct tt_err *err)
+static int authorize_removals(struct checker *before, const struct tt_graph *after, struct tt_err *err)
 {
     int r = TT_OK;
-    for (uint32_t i = 0; r == TT_OK && i < before->graph.part_count; i++) {
-        const struct tt_part *part = &before->graph.parts[i];
-        const struct tt_part *kept = after != NULL ? tt_graph_part_of(after, &part->ref) : NULL;
-        r = kept == NULL ? judge_gone(before, part, err) : TT_OK;
+    for (uint32_t i = 0; r == TT_OK && i < before->graph.resource_count; i++) {
+        const struct tt_stack_resource *part = &before->graph.resources[i];
+        const struct tt_stack_resource *kept = after != NULL ? tt_graph_find_object(after, &part->ref) : NULL;
+        r = kept == NULL ? authorize_delete(before, part, err) : TT_OK;
         if (r == TT_OK && tt_kind_is_stack(part->kind)) {
-            r = judge_inner(before, part, kept, err);
+            r = authorize_nested(before, part, kept, err);
         }
     }
     return r;
@@ -356,92 +356,92 @@ static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyj
 
 /* Validates only the edited resources, so that unchanged ones neither block nor slow down an edit.
  * `before` is NULL for a new stack. */
-static int check(const struct judge *judge, const struct tt_object *object,
-                 const struct judge *before, yyjson_val *outputs, struct tt_err *err)
+static int check(const struct checker *checker, const struct tt_object *object,
+                 const struct checker *before, yyjson_val *outputs, struct tt_err *err)
 {
     const bool *is_edited = /* NULL means all */
-        before ? tt_edit_find(object, &before->graph, &judge->graph, judge->scratch) : NULL;
+        before ? tt_edit_find(object, &before->graph, &checker->graph, checker->scratch) : NULL;
     struct tt_issues issues;
-    tt_issues_init(&issues, judge->scratch);
-    return tt_graph_check(&judge->graph, outputs, is_edited, &issues, err);
+    tt_issues_init(&issues, checker->scratch);
+    return tt_graph_check(&checker->graph, outputs, is_edited, &issues, err);
 }
 
-static int refuse_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+static int reject_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
 {
-    const struct judge *judge = ctx;
+    const struct checker *checker = ctx;
     struct tt_reference reference;
     return !tt_reference_parse(text, &reference)
                ? TT_OK
-               : TT_FAIL(judge->err, TT_EINVALID,
+               : TT_FAIL(checker->err, TT_EINVALID,
                          "%.*s: ${%.*s}: parameters of a top-level stack cannot contain references: put the reference where the value is used",
-                         TT_STR_ARG(tt_field_path_format(path, judge->scratch)), TT_STR_ARG(text));
+                         TT_STR_ARG(tt_field_path_format(path, checker->scratch)), TT_STR_ARG(text));
 }
 
 /* Only an outer stack interpolates parameters. In a top-level stack, a reference would be passed on
  * as literal text. */
-static int check_parameters(const struct judge *judge)
+static int check_parameters(const struct checker *checker)
 {
     struct tt_field_path spec = {.name = TT_STR("spec")};
     struct tt_field_path path = {.parent = &spec, .name = TT_STR("parameters")};
-    const struct tt_reference_visit visit = {refuse_reference, (void *)(uintptr_t)judge};
-    return tt_references_each(NULL, judge->graph.parameters, &path, &visit);
+    const struct tt_reference_visit visit = {reject_reference, (void *)(uintptr_t)checker};
+    return tt_references_each(NULL, checker->graph.parameters, &path, &visit);
 }
 
 /* Returns the stack's owner annotation. The owning stack may change it without further
  * authorization. */
-static struct tt_str mark_of(const struct tt_object *stack)
+static struct tt_str owner_of(const struct tt_object *stack)
 {
     return tt_json_mut_str_of(tt_json_member(tt_json_mut_get(stack->root, "metadata.annotations"),
-                                             TT_STR(TT_STACK_MARK)));
+                                             TT_STR(TT_STACK_ANNOTATION)));
 }
 
 /* Authorizes a user's write. Not called when the controller writes a nested stack, because the
  * outer stack's writer was authorized. */
-static int judge_writer(struct judge *now, const struct tt_object *object, yyjson_val *outputs,
+static int authorize_writer(struct checker *now, const struct tt_object *object, yyjson_val *outputs,
                         struct tt_err *err)
 {
-    int r = mark_of(object).len == 0 ? check_parameters(now) : TT_OK;
-    return r ? r : judge_graph(now, outputs, err);
+    int r = owner_of(object).len == 0 ? check_parameters(now) : TT_OK;
+    return r ? r : authorize_graph(now, outputs, err);
 }
 
 /* Authorizes the removal of resources and records those to be retained. A resource whose entry is
  * unchanged is not removed, nor is anything nested in it. */
-static int take_leave(const struct judge *now, struct judge *before, struct tt_object *object,
+static int admit_removals(const struct checker *now, struct checker *before, struct tt_object *object,
                       const struct tt_object *old, struct tt_err *err)
 {
     struct tt_admission *admission = now->admission;
-    const struct tt_stay_edit edit = {.version = admission->version,
+    const struct tt_retention_edit edit = {.version = admission->version,
                                       .arena = now->scratch,
                                       .stack = {now->graph.ns, tt_object_name(object)},
-                                      .is_users = admission->subject != NULL,
+                                      .is_by_user = admission->subject != NULL,
                                       .before = &before->graph,
                                       .after = &now->graph};
-    int r = admission->subject ? judge_leaving(before, &now->graph, err) : TT_OK;
-    return r ? r : tt_stay_note(&edit, old, object, err);
+    int r = admission->subject ? authorize_removals(before, &now->graph, err) : TT_OK;
+    return r ? r : tt_retention_record(&edit, old, object, err);
 }
 
-static bool is_as_before(const struct tt_admission *admission, const struct tt_object *object,
+static bool is_unchanged(const struct tt_admission *admission, const struct tt_object *object,
                          const struct tt_object *old)
 {
     return tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
                          yyjson_mut_obj_get(old->root, "spec")) &&
-           (!admission->subject || tt_str_eq(mark_of(object), mark_of(old)));
+           (!admission->subject || tt_str_eq(owner_of(object), owner_of(old)));
 }
 
 static int stack_update(struct tt_admission *admission, struct tt_object *object,
                         const struct tt_object *old, struct tt_err *err)
 {
-    if (old && is_as_before(admission, object, old)) {
-        return tt_stay_keep(old, object, err);
+    if (old && is_unchanged(admission, object, old)) {
+        return tt_retention_keep(old, object, err);
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct judge reader = {.admission = admission, .scratch = scratch};
+    struct checker reader = {.admission = admission, .scratch = scratch};
     struct tt_stack_edit edit = {.graph = &reader.graph};
-    yyjson_val *wanted = NULL;
+    yyjson_val *spec = NULL;
     tt_arena_hold_secret(scratch);
-    int r = spec_of(object, scratch, &wanted, err);
-    r = r ? r : read_graph(&reader, tt_object_namespace(object), wanted, err);
-    edit.outputs = yyjson_obj_get(wanted, "outputs");
+    int r = spec_of(object, scratch, &spec, err);
+    r = r ? r : read_graph(&reader, tt_object_namespace(object), spec, err);
+    edit.outputs = yyjson_obj_get(spec, "outputs");
     return r ? r : admission_stack_edit(admission, object, old, &edit, err);
 }
 
@@ -450,21 +450,21 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
                          struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct judge now = {
+    struct checker now = {
         .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
-    struct judge before = {.admission = admission, .scratch = scratch};
-    struct tt_graph_source stored = {.ns = now.graph.ns, .is_places_only = true}; /* the spec may be partial */
+    struct checker before = {.admission = admission, .scratch = scratch};
+    struct tt_graph_source stored = {.ns = now.graph.ns, .is_refs_only = true}; /* the spec may be partial */
     tt_arena_hold_secret(scratch);
     int r = old ? spec_of(old, scratch, &stored.spec, err) : TT_OK;
     bool is_known = !r && old && !read_from(&before, stored, NULL); /* its kinds may no longer exist */
     r = r ? r : check(&now, object, is_known ? &before : NULL, edit->outputs, err);
-    r = r || !admission->subject ? r : judge_writer(&now, object, edit->outputs, err);
+    r = r || !admission->subject ? r : authorize_writer(&now, object, edit->outputs, err);
     if (r || !old) {
         return r;
     }
-    return !is_known || is_as_before(admission, object, old)
-               ? tt_stay_keep(old, object, err)
-               : take_leave(&now, &before, object, old, err);
+    return !is_known || is_unchanged(admission, object, old)
+               ? tt_retention_keep(old, object, err)
+               : admit_removals(&now, &before, object, old, err);
 }
 
 /* Orphan deletion of a stack also retains its objects. */
@@ -486,15 +486,15 @@ static int stack_delete(struct tt_admission *admission, struct tt_object *object
         return TT_OK; /* none of its objects is deleted */
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    struct judge judge = {.admission = admission, .scratch = scratch};
+    struct checker checker = {.admission = admission, .scratch = scratch};
     yyjson_val *stored = NULL;
     tt_arena_hold_secret(scratch);
     int r = spec_of(object, scratch, &stored, err);
-    if (r || read_graph(&judge, tt_object_namespace(object), stored, NULL)) {
+    if (r || read_graph(&checker, tt_object_namespace(object), stored, NULL)) {
         return r;
     }
-    r = judge_leaving(&judge, NULL, err);
-    return r ? r : tt_stay_note_deletion(admission->version, admission->kinds, object, err);
+    r = authorize_removals(&checker, NULL, err);
+    return r ? r : tt_retention_record_deletion(admission->version, admission->kinds, object, err);
 }
 
 static int stack_create(struct tt_admission *admission, struct tt_object *stack, struct tt_err *err)

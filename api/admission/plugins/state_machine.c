@@ -11,41 +11,41 @@
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
 
-struct machine_judge {
+struct machine_checker {
     struct tt_admission *admission; /* borrowed */
     struct tt_str ns;               /* the state machine's namespace */
     struct tt_err *err;             /* may be NULL */
 };
 
-static int forbid(const struct machine_judge *judge, struct tt_str kind, const char *why)
+static int forbid(const struct machine_checker *checker, struct tt_str kind, const char *why)
 {
-    return TT_FAIL(judge->err, TT_EFORBIDDEN,
+    return TT_FAIL(checker->err, TT_EFORBIDDEN,
                    "statemachines.workflow.tutti.dev: its task on a %.*s %s", TT_STR_ARG(kind),
                    why);
 }
 
-static int ask(const struct machine_judge *judge, const struct tt_kind *kind, const char *verb)
+static int authorize_verb(const struct machine_checker *checker, const struct tt_kind *kind, const char *verb)
 {
-    const struct tt_rbac_request question = {.verb = tt_str_c(verb),
+    const struct tt_rbac_request request = {.verb = tt_str_c(verb),
                                              .group = kind->group,
                                              .resource = kind->plural,
                                              .subresource = TT_STR(""),
-                                             .ns = judge->ns,
+                                             .ns = checker->ns,
                                              .name = TT_STR(""),
                                              .every_name = true};
-    return judge->admission->subject && tt_admission_may(judge->admission, &question)
+    return checker->admission->subject && tt_admission_allows(checker->admission, &request)
                ? TT_OK
-               : forbid(judge, kind->kind, "requires permissions that the user does not have");
+               : forbid(checker, kind->kind, "requires permissions that the user does not have");
 }
 
 /* Executions must be started with startExecution, which limits nesting. Otherwise a workflow that
  * applies two executions of itself would never terminate. */
-static bool is_refused(const struct tt_kind *kind, bool is_delete)
+static bool is_forbidden_kind(const struct tt_kind *kind, bool is_delete)
 {
     bool is_execution =
         tt_str_eq_c(kind->group, "workflow.tutti.dev") && tt_str_eq_c(kind->plural, "executions");
-    bool is_made = tt_kind_has_verb(kind, TT_STR("create"));
-    return !is_made || admission_plugin_applies(&admission_roles_plugin, kind) ||
+    bool is_creatable = tt_kind_has_verb(kind, TT_STR("create"));
+    return !is_creatable || admission_plugin_applies(&admission_roles_plugin, kind) ||
            admission_plugin_applies(&admission_access_key_plugin, kind) ||
            admission_plugin_applies(&admission_state_machine_plugin, kind) ||
            admission_plugin_applies(&admission_approval_plugin, kind) ||
@@ -53,49 +53,49 @@ static bool is_refused(const struct tt_kind *kind, bool is_delete)
            (is_execution && !is_delete);
 }
 
-static int judge_task(const struct machine_judge *judge, yyjson_val *task, struct tt_str resource)
+static int authorize_task(const struct machine_checker *checker, yyjson_val *task, struct tt_str resource)
 {
     static const char *const verbs[] = {"get", "create", "patch", "delete"};
-    yyjson_val *wish = yyjson_obj_get(task, "Parameters");
-    struct tt_str version = tt_json_get_str(wish, "apiVersion"),
-                  name = tt_json_get_str(wish, "kind");
-    const struct tt_kind *kind = tt_kinds_kind(judge->admission->kinds, version, name);
+    yyjson_val *params = yyjson_obj_get(task, "Parameters");
+    struct tt_str version = tt_json_get_str(params, "apiVersion"),
+                  name = tt_json_get_str(params, "kind");
+    const struct tt_kind *kind = tt_kinds_kind(checker->admission->kinds, version, name);
     bool is_delete = tt_str_starts(resource, TT_STR("object:delete"));
-    if (kind == NULL || !kind->namespaced || yyjson_obj_get(wish, "kind.$") != NULL ||
-        yyjson_obj_get(wish, "apiVersion.$") != NULL) {
-        return forbid(judge, name,
+    if (kind == NULL || !kind->namespaced || yyjson_obj_get(params, "kind.$") != NULL ||
+        yyjson_obj_get(params, "apiVersion.$") != NULL) {
+        return forbid(checker, name,
                       "must specify a namespaced kind in its Parameters, as a literal");
     }
-    if (is_refused(kind, is_delete)) {
-        return forbid(judge, name, "is not allowed: workflows cannot manage this kind");
+    if (is_forbidden_kind(kind, is_delete)) {
+        return forbid(checker, name, "is not allowed: workflows cannot manage this kind");
     }
     if (admission_plugin_applies(&admission_stack_plugin, kind) &&
-        !admission_may_do_everything(judge->admission)) {
-        return forbid(judge, name, "requires all permissions");
+        !admission_is_superuser(checker->admission)) {
+        return forbid(checker, name, "requires all permissions");
     }
     int r = TT_OK;
     for (size_t i = is_delete ? 3 : 0; r == TT_OK && i < (is_delete ? 4 : 3); i++) {
-        r = ask(judge, kind, verbs[i]);
+        r = authorize_verb(checker, kind, verbs[i]);
     }
     return r;
 }
 
 /* The document depth limit bounds the recursion. */
-static int judge_all(const struct machine_judge *judge, yyjson_val *value)
+static int authorize_all(const struct machine_checker *checker, yyjson_val *value)
 {
     size_t i, count;
     yyjson_val *key, *item;
     struct tt_str resource = tt_json_str_of(yyjson_obj_get(value, "Resource"));
-    int r = tt_str_starts(resource, TT_STR("object:")) ? judge_task(judge, value, resource) : TT_OK;
+    int r = tt_str_starts(resource, TT_STR("object:")) ? authorize_task(checker, value, resource) : TT_OK;
     if (yyjson_is_arr(value)) {
         yyjson_arr_foreach(value, i, count, item)
         {
-            r = r == TT_OK ? judge_all(judge, item) : r;
+            r = r == TT_OK ? authorize_all(checker, item) : r;
         }
     }
     yyjson_obj_foreach(value, i, count, key, item)
     {
-        r = r == TT_OK ? judge_all(judge, item) : r;
+        r = r == TT_OK ? authorize_all(checker, item) : r;
     }
     return r;
 }
@@ -103,7 +103,7 @@ static int judge_all(const struct machine_judge *judge, yyjson_val *value)
 static int machine_create(struct tt_admission *admission, struct tt_object *machine,
                           struct tt_err *err)
 {
-    const struct machine_judge judge = {admission, tt_object_namespace(machine), err};
+    const struct machine_checker checker = {admission, tt_object_namespace(machine), err};
     struct tt_str text = tt_json_mut_get_str(machine->root, "spec.definition");
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     yyjson_doc *doc = NULL;
@@ -111,7 +111,7 @@ static int machine_create(struct tt_admission *admission, struct tt_object *mach
         return TT_OK; /* the common case */
     }
     return tt_json_read(scratch, text, &doc, NULL) == TT_OK
-               ? judge_all(&judge, yyjson_doc_get_root(doc))
+               ? authorize_all(&checker, yyjson_doc_get_root(doc))
                : TT_OK; /* schema validation reports the error */
 }
 

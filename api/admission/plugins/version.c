@@ -43,8 +43,8 @@ static const struct tt_item *find_owned(const struct tt_admission *admission, st
                                         const struct tt_object_ref *ref)
 {
     const struct tt_object_ref owner = tt_workflow_machine(admission->arena, ref->ns, machine, 0);
-    const struct tt_item *above = find(admission, &owner), *item = find(admission, ref);
-    return above != NULL && item != NULL && tt_workflow_is_of(item->value.bytes, above->value.bytes)
+    const struct tt_item *parent = find(admission, &owner), *item = find(admission, ref);
+    return parent != NULL && item != NULL && tt_workflow_is_owned_by(item->value.bytes, parent->value.bytes)
                ? item
                : NULL;
 }
@@ -72,7 +72,7 @@ const struct tt_item *admission_alias(const struct tt_admission *admission, stru
     return find_owned(admission, machine, &ref);
 }
 
-int admission_rely_on_choice(struct tt_admission *admission, const struct tt_object *execution,
+int admission_rely_on_machine(struct tt_admission *admission, const struct tt_object *execution,
                              struct tt_err *err)
 {
     struct tt_str ns = tt_object_namespace(execution);
@@ -112,8 +112,8 @@ int admission_each_of_machine(const struct tt_admission *admission,
         r = tt_scan_new(admission->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
     }
     for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
-        bool is_anothers = tt_str_find(tt_str_skip(item->key, from.len), '.') >= 0;
-        r = is_anothers ? TT_OK : each(ctx, item, err);
+        bool is_foreign = tt_str_find(tt_str_skip(item->key, from.len), '.') >= 0;
+        r = is_foreign ? TT_OK : each(ctx, item, err);
     }
     return r;
 }
@@ -132,7 +132,7 @@ static int add_one(void *ctx, const struct tt_item *item, struct tt_err *err)
     return TT_OK;
 }
 
-int admission_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
+int admission_check_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                     size_t max, struct tt_err *err)
 {
     struct sum sum = {.count = 0};
@@ -145,7 +145,7 @@ int admission_count(const struct tt_admission *admission, const struct tt_object
                          sum.size);
 }
 
-bool admission_own(const struct tt_object *object, yyjson_val *machine)
+bool admission_set_owner(const struct tt_object *object, yyjson_val *machine)
 {
     yyjson_mut_doc *doc = object->doc;
     yyjson_mut_val *owner =
@@ -158,7 +158,7 @@ bool admission_own(const struct tt_object *object, yyjson_val *machine)
            tt_json_set(doc, object->root, "metadata.ownerReferences", owners);
 }
 
-int admission_stay_owned(struct tt_admission *admission, struct tt_object *object,
+int admission_keep_owner(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err)
 {
     static const char field[] = "metadata.ownerReferences";
@@ -184,15 +184,15 @@ static yyjson_mut_val *copy_of(const struct tt_object *version, yyjson_val *mach
         TT_IN(tt_json_mut_get_str(version->root, "spec.description")),
         TT_IN(tt_json_get_i64(machine, "metadata.generation", 1)), TT_IN(number),
         TT_IN(tt_workflow_title(machine)));
-    bool is_good = spec != NULL;
+    bool ok = spec != NULL;
     yyjson_obj_foreach(yyjson_obj_get(machine, "spec"), i, count, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
-        bool is_wanted = !tt_str_eq_c(name, "tags") && !tt_str_eq_c(name, "title");
-        is_good = is_good &&
-                  (!is_wanted || tt_json_put(doc, spec, name, yyjson_val_mut_copy(doc, value)));
+        bool is_copied = !tt_str_eq_c(name, "tags") && !tt_str_eq_c(name, "title");
+        ok = ok &&
+                  (!is_copied || tt_json_put(doc, spec, name, yyjson_val_mut_copy(doc, value)));
     }
-    return is_good ? spec : NULL;
+    return ok ? spec : NULL;
 }
 
 /* Checks that every field the user specified matches the published spec. An empty string counts as
@@ -204,8 +204,8 @@ static int check_given(const struct tt_object *version, yyjson_mut_val *spec, st
     yyjson_mut_obj_foreach(yyjson_mut_obj_get(version->root, "spec"), i, count, key, value)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        bool is_said = !yyjson_mut_is_str(value) || yyjson_mut_get_len(value) > 0;
-        if (is_said && !tt_json_equal(value, tt_json_member(spec, name))) {
+        bool is_specified = !yyjson_mut_is_str(value) || yyjson_mut_get_len(value) > 0;
+        if (is_specified && !tt_json_equal(value, tt_json_member(spec, name))) {
             return TT_FAIL(err, TT_ECONFLICT,
                            "spec.%.*s differs from the state machine's current value: omit it",
                            TT_STR_ARG(name));
@@ -217,11 +217,11 @@ static int check_given(const struct tt_object *version, yyjson_mut_val *spec, st
 /* Writes status.latestVersion. This changes the StateMachine's revision but not its spec, so the
  * status records the revision at which the spec was set, which lets earlier executions find it
  * (api/routes/history.c). */
-static int note_latest(struct tt_admission *admission, const struct tt_item *item,
+static int record_latest(struct tt_admission *admission, const struct tt_item *item,
                        yyjson_val *machine, int64_t number, struct tt_err *err)
 {
     yyjson_mut_doc *doc = tt_json_new(admission->arena);
-    uint64_t since = tt_workflow_since(machine, item->mod_revision);
+    uint64_t since = tt_workflow_spec_revision(machine, item->mod_revision);
     yyjson_mut_val *status = NULL;
     if (doc != NULL) {
         status = TT_JSON_BUILD(
@@ -244,7 +244,7 @@ static int note_latest(struct tt_admission *admission, const struct tt_item *ite
                                      .value = {.codec = TT_CODEC_JSON,
                                                .splice = item->value.splice,
                                                .bytes = tt_str(copy, text.len)}};
-    return tt_admission_also(admission, &change, err);
+    return tt_admission_add_op(admission, &change, err);
 }
 
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
@@ -308,12 +308,12 @@ static int version_create(struct tt_admission *admission, struct tt_object *vers
     }
     yyjson_mut_val *spec = copy_of(version, machine, number);
     r = spec != NULL ? check_given(version, spec, err) : too_large(err);
-    r = r == TT_OK ? admission_count(admission, &all, VERSIONS_MAX, err) : r;
+    r = r == TT_OK ? admission_check_count(admission, &all, VERSIONS_MAX, err) : r;
     if (r == TT_OK && (!tt_json_set(version->doc, version->root, "spec", spec) ||
-                       !admission_own(version, machine))) {
+                       !admission_set_owner(version, machine))) {
         r = too_large(err);
     }
-    return r == TT_OK ? note_latest(admission, item, machine, number, err) : r;
+    return r == TT_OK ? record_latest(admission, item, machine, number, err) : r;
 }
 
 int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,
@@ -335,7 +335,7 @@ struct search {
     struct tt_buf names;    /* aliases that route to it, comma-separated */
 };
 
-static int see_alias(void *ctx, const struct tt_item *item, struct tt_err *err)
+static int visit_alias(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct search *search = ctx;
     size_t i, count;
@@ -373,7 +373,7 @@ static int version_check_unused(struct tt_admission *admission, const struct tt_
         return TT_OK;
     }
     tt_buf_init(&search.names, ADMISSION_ALIASES_MAX * 100);
-    int r = admission_each_of_machine(admission, &aliases, see_alias, &search, err);
+    int r = admission_each_of_machine(admission, &aliases, visit_alias, &search, err);
     if (r == TT_OK && search.names.len > 0) {
         r = TT_FAIL(err, TT_ECONFLICT,
                     "Version to be deleted must not be referenced by an alias. Current list of "
@@ -392,6 +392,6 @@ const struct tt_admission_plugin admission_version_plugin = {
     .name = "StateMachineVersion",
     .resources = {ADMISSION_RESOURCE("workflow.tutti.dev", "statemachineversions")},
     .on_create = version_create,
-    .on_update = admission_stay_owned,
+    .on_update = admission_keep_owner,
     .check_unused = version_check_unused,
 };

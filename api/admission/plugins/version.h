@@ -18,7 +18,7 @@ const struct tt_item *admission_alias(const struct tt_admission *admission, stru
                                       struct tt_str machine, struct tt_str alias);
 /* Adds compares for the StateMachine, version and alias that an Execution refers to, whether or not
  * they exist, because the lookup may have used a stale store version. */
-int admission_rely_on_choice(struct tt_admission *admission, const struct tt_object *execution,
+int admission_rely_on_machine(struct tt_admission *admission, const struct tt_object *execution,
                              struct tt_err *err) TT_MUST_USE;
 /* Reads the StateMachine that a version or alias belongs to, and adds a compare for its row. */
 int admission_machine_read(struct tt_admission *admission, const struct tt_object *object,
@@ -32,14 +32,14 @@ int admission_each_of_machine(const struct tt_admission *admission,
                               void *ctx, struct tt_err *err) TT_MUST_USE;
 /* Returns TT_ETOOLARGE if the StateMachine already has `max` versions or aliases, or if they have
  * reached the total size limit. */
-int admission_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
+int admission_check_count(const struct tt_admission *admission, const struct tt_object_ref *prefix,
                     size_t max, struct tt_err *err) TT_MUST_USE;
 /* Makes the StateMachine the owner of `object`, so that they are deleted together. Returns false if
  * the arena is full. */
-bool admission_own(const struct tt_object *object, yyjson_val *machine);
+bool admission_set_owner(const struct tt_object *object, yyjson_val *machine);
 /* Preserves the owner reference when a user replaces a version or alias with its original manifest,
  * which does not contain it. */
-int admission_stay_owned(struct tt_admission *admission, struct tt_object *object,
+int admission_keep_owner(struct tt_admission *admission, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 /* Returns the key of the row that every change of an alias route writes. */
 int admission_alias_row_key(const struct tt_admission *admission, struct tt_str *ret_key,

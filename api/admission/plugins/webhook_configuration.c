@@ -4,7 +4,7 @@
 #include "api/admission/webhooks.h"
 
 struct sum {
-    const struct tt_object *but; /* excluded, because it is being written */
+    const struct tt_object *excluded; /* excluded, because it is being written */
     size_t size;                 /* total bytes of the other objects */
 };
 
@@ -14,8 +14,8 @@ static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
     struct tt_object_ref ref;
     (void)err;
     bool is_other = !tt_key_parse(item->key, &ref) ||
-                    !tt_str_eq(ref.name, tt_object_name(sum->but)) ||
-                    !tt_str_eq(ref.resource, sum->but->kind->plural);
+                    !tt_str_eq(ref.name, tt_object_name(sum->excluded)) ||
+                    !tt_str_eq(ref.resource, sum->excluded->kind->plural);
     sum->size += is_other ? item->value.bytes.len : 0;
     return TT_OK;
 }
@@ -28,7 +28,7 @@ static int check_size(struct tt_admission *admission, const struct tt_object *ob
     static const char *const resources[] = {
         "mutatingwebhookconfigurations", "validatingadmissionpolicies",
         "validatingadmissionpolicybindings", "validatingwebhookconfigurations"};
-    struct sum sum = {.but = object};
+    struct sum sum = {.excluded = object};
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < sizeof resources / sizeof resources[0]; i++) {
         const struct tt_object_ref all = {.group = TT_STR(TT_REVIEW_GROUP),
@@ -47,7 +47,7 @@ static int webhooks_create(struct tt_admission *admission, struct tt_object *obj
                            struct tt_err *err)
 {
     int r = check_size(admission, object, err);
-    return r ? r : admission_policy_rights(admission, object, err);
+    return r ? r : admission_policy_authorize(admission, object, err);
 }
 
 static int webhooks_update(struct tt_admission *admission, struct tt_object *object,
@@ -57,7 +57,7 @@ static int webhooks_update(struct tt_admission *admission, struct tt_object *obj
     yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
     bool is_same = spec != NULL && before != NULL && tt_json_equal(spec, before);
     int r = check_size(admission, object, err);
-    return r || is_same ? r : admission_policy_rights(admission, object, err);
+    return r || is_same ? r : admission_policy_authorize(admission, object, err);
 }
 
 const struct tt_admission_plugin admission_webhook_configuration_plugin = {

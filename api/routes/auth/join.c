@@ -39,9 +39,9 @@ struct join_op {
     struct tt_join_token token; /* wiped at the end */
     struct tt_str csr;          /* PEM; from the parsed body, in the arena */
     struct tt_str token_key;    /* of the row t/tokens/<id> */
-    bool is_open;               /* the token is valid for any unused name */
+    bool is_any_name;               /* the token is valid for any unused name */
     bool with_keys;             /* the token grants the cluster's keys */
-    bool is_repeated;           /* second attempt, to diagnose a failed compare */
+    bool is_retry;           /* second attempt, to diagnose a failed compare */
     char name[NAME_SIZE];       /* requested; not empty */
     char hosts[HOSTS_SIZE];     /* requested; granted only to servers */
     struct tt_str certificate;  /* PEM, in the arena */
@@ -65,7 +65,7 @@ static int parse_body(struct api_request *rq, yyjson_mut_val **ret_root, struct 
     struct tt_str json;
     int r = api_body_json(rq, &json, err);
     if (r == TT_OK) {
-        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     }
     if (r == TT_OK) {
         *ret_root = yyjson_mut_doc_get_root(doc);
@@ -132,7 +132,7 @@ static enum tt_role role_of(struct tt_str text)
                                         : TT_IDENTITY_NONE;
 }
 
-static int make_token(struct api_request *rq, yyjson_mut_val *root, struct token_op *op,
+static int create_token(struct api_request *rq, yyjson_mut_val *root, struct token_op *op,
                       char stored_text[TT_JOIN_STORED_SIZE], struct tt_err *err)
 {
     op->role = role_of(tt_json_mut_get_str(root, "role"));
@@ -226,7 +226,7 @@ static int handle_tokens(struct api_request *rq, struct tt_err *err)
     rq->op = op;
     rq->cleanup = token_cleanup;
     char stored_text[TT_JOIN_STORED_SIZE];
-    r = make_token(rq, root, op, stored_text, err);
+    r = create_token(rq, root, op, stored_text, err);
     return r ? r : propose_token(rq, op, tt_str_c(stored_text), err);
 }
 
@@ -295,7 +295,7 @@ static int write_keys(const struct api_request *rq, struct tt_json_writer *w, st
 
 /* Builds the CA bundle: the signing CA first, then the others currently in the file, so that a
  * client that renews during a CA rotation trusts both. */
-static int read_authorities(const struct api_request *rq, struct tt_buf *ret_pem,
+static int read_ca_bundle(const struct api_request *rq, struct tt_buf *ret_pem,
                             struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf own = {0};
@@ -313,7 +313,7 @@ static int respond_certificate(struct api_request *rq, struct tt_str certificate
                                struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf ca_pem = {0};
-    int r = read_authorities(rq, &ca_pem, err);
+    int r = read_ca_bundle(rq, &ca_pem, err);
     struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
     if (r == TT_OK && !status) {
         return api_no_memory(err);
@@ -346,7 +346,7 @@ static int respond_certificate(struct api_request *rq, struct tt_str certificate
 
 /* ---- joining ---- */
 
-static int refuse_token(struct tt_err *err)
+static int reject_token(struct tt_err *err)
 {
     tt_err_init(err);
     return TT_FAIL(err, TT_EUNAUTHORIZED,
@@ -364,13 +364,13 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
 static int joined(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err)
 {
     struct join_op *op = rq->op;
-    if (outcome->code == TT_ECONFLICT && !op->is_repeated) {
-        op->is_repeated = true;
+    if (outcome->code == TT_ECONFLICT && !op->is_retry) {
+        op->is_retry = true;
         api_barrier(rq, join_with); /* find out whether the token or the name was taken */
         return TT_OK;
     }
     if (outcome->code == TT_ECONFLICT) {
-        return refuse_token(err);
+        return reject_token(err);
     }
     if (outcome->code) {
         return TT_FAIL(err, outcome->code, "the join could not be committed");
@@ -410,7 +410,7 @@ static int propose_join(struct api_request *rq, struct join_op *op, uint64_t tok
          .value = {.codec = TT_CODEC_RECORD, .bytes = op->certificate}},
     };
     struct tt_txn txn = {.compares = compares,
-                         .compare_count = op->is_open ? 1 + API_NAME_ROWS : 1,
+                         .compare_count = op->is_any_name ? 1 + API_NAME_ROWS : 1,
                          .ops = ops,
                          .op_count = 2,
                          .actor = tt_str_c(uri),
@@ -431,14 +431,14 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
     if (!item || tt_join_stored_parse(item->value.bytes, &stored, err) ||
         tt_join_token_verify(&op->token, &stored, tt_str_c(op->name),
                              tt_clock_wall_ms(rq->worker->api->config.clock), err)) {
-        return refuse_token(err);
+        return reject_token(err);
     }
     if (item->mod_revision <= api_revoked_at(version, op->token.role, op->name)) {
-        return refuse_token(err); /* the token must be newer than the revocation */
+        return reject_token(err); /* the token must be newer than the revocation */
     }
-    op->is_open = stored.name[0] == '\0';
+    op->is_any_name = stored.name[0] == '\0';
     op->with_keys = stored.with_keys;
-    int r = op->is_open ? api_name_check_free(rq, version, op->token.role, op->name, err) : TT_OK;
+    int r = op->is_any_name ? api_name_check_free(rq, version, op->token.role, op->name, err) : TT_OK;
     if (r) {
         return r;
     }
@@ -466,7 +466,7 @@ static int handle_join(struct api_request *rq, struct tt_err *err)
     }
     memset(op, 0, sizeof *op);
     if (tt_join_token_parse(tt_json_mut_get_str(root, "token"), &op->token, err)) {
-        return refuse_token(err);
+        return reject_token(err);
     }
     rq->op = op;
     rq->cleanup = join_cleanup;
@@ -526,7 +526,7 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
         .name = peer->name,
         .hosts = peer->role == TT_IDENTITY_SERVER ? op->hosts : NULL,
         .groups = peer->role == TT_IDENTITY_USER ? groups : NULL,
-        .validity_s = tt_pki_successor_s(peer),
+        .validity_s = tt_pki_renewal_validity_s(peer),
     };
     struct tt_str certificate;
     int r = sign(rq, version, op->csr, &subject, &certificate, err);

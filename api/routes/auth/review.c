@@ -47,7 +47,7 @@ static const char *reason_of(struct api_request *rq, const struct tt_subject *su
                              const struct tt_rbac_grant *rows)
 {
     if (!allowed) {
-        return tt_auth_by_rules(subject)
+        return tt_auth_uses_rbac(subject)
                    ? "no role bound to the user or their groups allows it"
                    : "the rules for this kind of identity do not allow it";
     }
@@ -66,28 +66,28 @@ static const char *reason_of(struct api_request *rq, const struct tt_subject *su
 
 /* Authorizes a non-resource path. A built-in route can be open to more subjects than RBAC
  * grants. */
-static bool may_path(struct api_request *rq, const struct tt_subject *subject,
-                     const struct tt_rbac_request *question, const struct tt_auth_basis *basis,
+static bool allows_path(struct api_request *rq, const struct tt_subject *subject,
+                     const struct tt_rbac_request *attributes, const struct tt_auth_basis *basis,
                      struct tt_rbac_grant *rows)
 {
-    bool get = tt_str_eq_c(question->verb, "get");
+    bool get = tt_str_eq_c(attributes->verb, "get");
     struct api_path parsed;
-    if ((!get && !tt_str_eq_c(question->verb, "post")) ||
+    if ((!get && !tt_str_eq_c(attributes->verb, "post")) ||
         api_path_parse(&rq->worker->api->routing, rq->arena, get ? TT_HTTP_GET : TT_HTTP_POST,
-                       question->path, &parsed, NULL) ||
+                       attributes->path, &parsed, NULL) ||
         parsed.access == TT_ACCESS_RESOURCE) {
-        return tt_auth_may(subject, question, basis, rows);
+        return tt_auth_allows(subject, attributes, basis, rows);
     }
     struct tt_auth_request request = {.access = parsed.access,
                                       .verb = get ? TT_VERB_GET : TT_VERB_CREATE,
-                                      .path = question->path};
+                                      .path = attributes->path};
     struct tt_auth_grant grant = {0};
-    bool may = tt_authorise(subject, &request, basis, &grant, NULL) == TT_OK;
+    bool is_allowed = tt_authorize(subject, &request, basis, &grant, NULL) == TT_OK;
     *rows = grant.rows;
-    return may;
+    return is_allowed;
 }
 
-static int read_question(yyjson_mut_val *root, struct tt_rbac_request *ret_question,
+static int read_attributes(yyjson_mut_val *root, struct tt_rbac_request *ret_attributes,
                          struct tt_err *err)
 {
     yyjson_mut_val *resource = tt_json_mut_get(root, "spec.resourceAttributes");
@@ -96,7 +96,7 @@ static int read_question(yyjson_mut_val *root, struct tt_rbac_request *ret_quest
         return TT_FAIL(err, TT_EINVALID,
                        "exactly one of resourceAttributes and nonResourceAttributes must be specified");
     }
-    *ret_question =
+    *ret_attributes =
         (struct tt_rbac_request){.verb = tt_json_mut_get_text(resource ? resource : path, "verb"),
                                  .group = tt_json_mut_get_text(resource, "group"),
                                  .resource = tt_json_mut_get_text(resource, "resource"),
@@ -104,24 +104,24 @@ static int read_question(yyjson_mut_val *root, struct tt_rbac_request *ret_quest
                                  .ns = tt_json_mut_get_text(resource, "namespace"),
                                  .name = tt_json_mut_get_text(resource, "name"),
                                  .path = tt_json_mut_get_text(path, "path")};
-    if (path && ret_question->path.len == 0) {
+    if (path && ret_attributes->path.len == 0) {
         return TT_FAIL(err, TT_EINVALID, "spec.nonResourceAttributes.path: Required value");
     }
     return TT_OK;
 }
 
-static int answer(struct api_request *rq, struct tt_object *object,
+static int review_access(struct api_request *rq, struct tt_object *object,
                   const struct tt_subject *subject, struct tt_version *version, struct tt_err *err)
 {
-    struct tt_rbac_request question = {0};
-    int r = read_question(object->root, &question, err);
+    struct tt_rbac_request attributes = {0};
+    int r = read_attributes(object->root, &attributes, err);
     if (r) {
         return r;
     }
-    const struct tt_auth_basis basis = {version, api_rules_of(rq->worker)};
+    const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
     struct tt_rbac_grant rows = {0};
-    bool allowed = question.path.len > 0 ? may_path(rq, subject, &question, &basis, &rows)
-                                         : tt_auth_may(subject, &question, &basis, &rows);
+    bool allowed = attributes.path.len > 0 ? allows_path(rq, subject, &attributes, &basis, &rows)
+                                         : tt_auth_allows(subject, &attributes, &basis, &rows);
     yyjson_mut_val *value = yyjson_mut_bool(object->doc, allowed);
     if (!value || !tt_json_set(object->doc, object->root, "status.allowed", value) ||
         !tt_json_set_str(object->doc, object->root, "status.reason",
@@ -160,7 +160,7 @@ static int subject_of(struct api_request *rq, yyjson_mut_val *root, struct tt_su
     return TT_OK;
 }
 
-static int answer_about(struct api_request *rq, struct tt_object *object,
+static int review_subject(struct api_request *rq, struct tt_object *object,
                         struct tt_version *version, struct tt_err *err)
 {
     struct tt_subject subject;
@@ -171,7 +171,7 @@ static int answer_about(struct api_request *rq, struct tt_object *object,
                        "spec.resourceAttributes.namespace: must match metadata.namespace");
     }
     int r = subject_of(rq, object->root, &subject, err);
-    return r ? r : answer(rq, object, &subject, version, err);
+    return r ? r : review_access(rq, object, &subject, version, err);
 }
 
 /* ---- rules ---- */
@@ -191,7 +191,7 @@ static int answer_about(struct api_request *rq, struct tt_object *object,
 #define STATUS(resources, paths)                                                                   \
     "{\"incomplete\":false,\"resourceRules\":[" resources "],\"nonResourceRules\":[" paths "]}"
 
-struct telling {
+struct collector {
     yyjson_mut_doc *doc;       /* document that holds the arrays */
     yyjson_mut_val *resources; /* resourceRules */
     yyjson_mut_val *paths;     /* nonResourceRules */
@@ -199,26 +199,26 @@ struct telling {
     bool full;                 /* the arena is full; the result is incomplete */
 };
 
-static bool tell_role(void *ctx, const struct tt_rbac_grant *grant)
+static bool collect_role(void *ctx, const struct tt_rbac_grant *grant)
 {
-    struct telling *telling = ctx;
+    struct collector *collector = ctx;
     const struct tt_item *role = grant->part ? grant->part : grant->role;
     yyjson_doc *doc = NULL;
     size_t i, n;
     yyjson_val *rule;
-    telling->full = tt_json_read(telling->arena, role->value.bytes, &doc, NULL) != TT_OK;
+    collector->full = tt_json_read(collector->arena, role->value.bytes, &doc, NULL) != TT_OK;
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "rules"), i, n, rule)
     {
         bool is_path = yyjson_arr_size(yyjson_obj_get(rule, "nonResourceURLs")) > 0;
-        yyjson_mut_val *copy = yyjson_val_mut_copy(telling->doc, rule);
-        if (!copy || !yyjson_mut_arr_append(is_path ? telling->paths : telling->resources, copy)) {
-            telling->full = true;
+        yyjson_mut_val *copy = yyjson_val_mut_copy(collector->doc, rule);
+        if (!copy || !yyjson_mut_arr_append(is_path ? collector->paths : collector->resources, copy)) {
+            collector->full = true;
         }
     }
-    return !telling->full;
+    return !collector->full;
 }
 
-static int answer_rules(struct api_request *rq, struct tt_object *object, struct tt_err *err)
+static int review_rules(struct api_request *rq, struct tt_object *object, struct tt_err *err)
 {
     const struct tt_subject *subject = &rq->subject;
     bool is_admin = tt_subject_in_group(subject, TT_STR(TT_GROUP_ADMINS));
@@ -228,23 +228,23 @@ static int answer_rules(struct api_request *rq, struct tt_object *object, struct
                           is_admin
                               ? TT_STR(STATUS(SELF_RULES "," EVERYTHING, OPEN_PATHS "," EVERY_PATH))
                               : TT_STR(STATUS(SELF_RULES, OPEN_PATHS)),
-                          TT_JSON_DUPLICATES_REFUSE, NULL, &rules, err);
+                          TT_JSON_DUPLICATES_REJECT, NULL, &rules, err);
     if (r) {
         return r;
     }
     yyjson_mut_val *status = tt_json_copy(object->doc, yyjson_mut_doc_get_root(rules));
-    struct telling telling = {.doc = object->doc,
+    struct collector collector = {.doc = object->doc,
                               .resources = tt_json_mut_get(status, "resourceRules"),
                               .paths = tt_json_mut_get(status, "nonResourceRules"),
                               .arena = rq->arena};
     if (subject->kind == TT_SUBJECT_USER) {
-        tt_rbac_each(api_rules_of(rq->worker), subject, ns, tell_role, &telling);
+        tt_rbac_each(api_rbac_index(rq->worker), subject, ns, collect_role, &collector);
     } else if (!tt_json_set(object->doc, status, "incomplete", yyjson_mut_true(object->doc)) ||
                !tt_json_set_str(object->doc, status, "evaluationError",
                                 TT_STR("the permissions of servers and agents depend on stored objects: see docs/guides/access/access.md"))) {
         return api_no_memory(err);
     }
-    if (!status || telling.full || !tt_json_set(object->doc, object->root, "status", status)) {
+    if (!status || collector.full || !tt_json_set(object->doc, object->root, "status", status)) {
         return api_no_memory(err);
     }
     return respond_review(rq, object, err);
@@ -288,7 +288,7 @@ static bool set_extra(const struct tt_subject *subject, struct tt_object *object
                    tt_json_set(object->doc, object->root, "status.userInfo.extra", all));
 }
 
-static int answer_self(struct api_request *rq, struct tt_object *object, struct tt_err *err)
+static int review_self(struct api_request *rq, struct tt_object *object, struct tt_err *err)
 {
     const struct tt_subject *subject = &rq->subject;
     yyjson_mut_val *groups = strings(object->doc, subject->groups, subject->group_count);
@@ -317,18 +317,18 @@ static int review(struct api_request *rq, struct tt_version *version, struct tt_
         return r;
     }
     if (tt_str_eq_c(rq->path.resource, "selfsubjectaccessreviews")) {
-        return answer(rq, &object, &rq->subject, version, err);
+        return review_access(rq, &object, &rq->subject, version, err);
     }
     if (tt_str_eq_c(rq->path.resource, "tokenreviews")) {
         return api_review_token(rq, &object, err);
     }
     if (tt_str_eq_c(rq->path.resource, "selfsubjectrulesreviews")) {
-        return answer_rules(rq, &object, err);
+        return review_rules(rq, &object, err);
     }
     if (tt_str_eq_c(rq->path.resource, "selfsubjectreviews")) {
-        return answer_self(rq, &object, err);
+        return review_self(rq, &object, err);
     }
-    return answer_about(rq, &object, version, err);
+    return review_subject(rq, &object, version, err);
 }
 
 static int handle_review(struct api_request *rq, struct tt_err *err)
@@ -340,7 +340,7 @@ static int handle_review(struct api_request *rq, struct tt_err *err)
     if (tt_str_eq_c(rq->path.resource, "selfsubjectreviews")) {
         return review(rq, NULL, err); /* does not need the RBAC index */
     }
-    rq->by_rules = true; /* every review needs the version's RBAC index */
+    rq->uses_rbac = true; /* every review needs the version's RBAC index */
     api_barrier(rq, review);
     return TT_OK;
 }

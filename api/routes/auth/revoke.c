@@ -127,7 +127,7 @@ static int read_id(struct api_request *rq, char out[TT_REVOCATION_ID_SIZE], stru
     yyjson_mut_doc *doc = NULL;
     int r = api_body_json(rq, &json, err);
     if (r == TT_OK) {
-        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     }
     if (r) {
         return r;

@@ -23,7 +23,7 @@ static int read_change(struct api_request *rq, struct change *ret_change, struct
     if (r || json.len == 0) {
         return r;
     }
-    r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     if (r) {
         return r;
     }
@@ -61,7 +61,7 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
     const struct tt_api_config *config = &rq->worker->api->config;
     const struct change *change = rq->op;
     TT_AUTO(tt_token_keys) next = NULL;
-    TT_AUTO(tt_token_keys) present = NULL;
+    TT_AUTO(tt_token_keys) current = NULL;
     uint64_t wall_ms = tt_clock_wall_ms(config->clock);
     const struct tt_item *item = tt_version_get(version, TT_STR(TT_TOKEN_KEYS_ROW));
     if (!config->sealer) {
@@ -69,13 +69,13 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
             err, TT_EUNAVAILABLE,
             "this server cannot encrypt token signing keys: start it with --encryption-key");
     }
-    int r = item ? api_token_keys_open(config->sealer, item, &present, err) : TT_OK;
+    int r = item ? api_token_keys_decrypt(config->sealer, item, &current, err) : TT_OK;
     if (r && !change->distrust) {
         return r;
     }
     struct tt_str first = change->issuer.len > 0 ? change->issuer : TT_STR(TT_TOKEN_ISSUER_DEFAULT);
-    r = present
-            ? tt_token_keys_rotate(present, change->issuer, change->distrust, wall_ms, &next, err)
+    r = current
+            ? tt_token_keys_rotate(current, change->issuer, change->distrust, wall_ms, &next, err)
             : tt_token_keys_new(first, wall_ms, &next, err);
     struct tt_txn_op op;
     if (r == TT_OK) {
@@ -103,7 +103,7 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
 /* ---- reading ---- */
 
 /* Returns the key set of an up-to-date version, or fails if there is none. */
-static int present_keys(struct api_request *rq, struct tt_version *version,
+static int current_keys(struct api_request *rq, struct tt_version *version,
                         const struct tt_token_keys **ret_keys, struct tt_err *err)
 {
     int r = api_token_keys(rq->worker, version, ret_keys, err);
@@ -120,7 +120,7 @@ static int list_keys(struct api_request *rq, struct tt_version *version, struct 
     const struct tt_token_keys *keys = NULL;
     struct tt_buf *buf = &rq->worker->text;
     struct tt_json_writer w;
-    int r = present_keys(rq, version, &keys, err);
+    int r = current_keys(rq, version, &keys, err);
     if (r) {
         return r;
     }
@@ -169,7 +169,7 @@ static int show_issuer(struct api_request *rq, struct tt_version *version, struc
 {
     const struct tt_token_keys *keys = NULL;
     struct tt_buf *buf = &rq->worker->text;
-    int r = present_keys(rq, version, &keys, err);
+    int r = current_keys(rq, version, &keys, err);
     if (r) {
         return r;
     }
@@ -196,7 +196,7 @@ static int show_public_keys(struct api_request *rq, struct tt_version *version, 
 {
     const struct tt_token_keys *keys = NULL;
     struct tt_buf *buf = &rq->worker->text;
-    int r = present_keys(rq, version, &keys, err);
+    int r = current_keys(rq, version, &keys, err);
     if (r) {
         return r;
     }

@@ -13,10 +13,10 @@
 
 #define TYPE_NAME "io.k8s.api.authentication.v1.TokenRequest"
 
-struct wish {
+struct spec {
     struct tt_str audiences[TT_TOKEN_AUDIENCES_MAX];
     size_t audience_count;                           /* 0 means the API server */
-    uint64_t life_s;                                 /* at most TT_TOKEN_LIFE_S_MAX */
+    uint64_t ttl_s;                                 /* at most TT_TOKEN_TTL_S_MAX */
     struct tt_str bound_kind;                        /* "Pod", "Secret" or "Node"; "" if unbound */
     struct tt_token_object bound;                    /* an empty uid matches any object of that name */
 };
@@ -27,49 +27,49 @@ static int invalid(struct tt_err *err, const char *what)
                    what);
 }
 
-static int read_audiences(yyjson_mut_val *list, struct wish *wish, struct tt_err *err)
+static int read_audiences(yyjson_mut_val *list, struct spec *spec, struct tt_err *err)
 {
     yyjson_mut_val *audience;
     yyjson_mut_arr_iter iter;
     yyjson_mut_arr_iter_init(list, &iter);
     while ((audience = yyjson_mut_arr_iter_next(&iter))) {
         struct tt_str text = tt_json_mut_str_of(audience);
-        if (wish->audience_count == TT_TOKEN_AUDIENCES_MAX || text.len == 0) {
+        if (spec->audience_count == TT_TOKEN_AUDIENCES_MAX || text.len == 0) {
             return invalid(err, "spec.audiences: must have at most 16 items, none of them empty");
         }
-        wish->audiences[wish->audience_count++] = text;
+        spec->audiences[spec->audience_count++] = text;
     }
     return TT_OK;
 }
 
-static int read_spec(yyjson_mut_val *root, struct wish *wish, struct tt_err *err)
+static int read_spec(yyjson_mut_val *root, struct spec *spec, struct tt_err *err)
 {
-    int64_t life_s = tt_json_mut_get_i64(root, "spec.expirationSeconds", TT_TOKEN_LIFE_S_DEFAULT);
-    if (life_s < TT_TOKEN_LIFE_S_MIN) {
+    int64_t ttl_s = tt_json_mut_get_i64(root, "spec.expirationSeconds", TT_TOKEN_TTL_S_DEFAULT);
+    if (ttl_s < TT_TOKEN_TTL_S_MIN) {
         return invalid(err, "spec.expirationSeconds: Invalid value: may not specify a duration "
                             "less than 10 minutes");
     }
-    if (life_s > INT64_C(1) << 32) {
+    if (ttl_s > INT64_C(1) << 32) {
         return invalid(err, "spec.expirationSeconds: Invalid value: may not specify a duration "
                             "larger than 2^32 seconds");
     }
-    wish->life_s = tt_u64_min((uint64_t)life_s, TT_TOKEN_LIFE_S_MAX);
-    wish->bound_kind = tt_json_mut_get_text(root, "spec.boundObjectRef.kind");
-    wish->bound.name = tt_json_mut_get_text(root, "spec.boundObjectRef.name");
-    wish->bound.uid = tt_json_mut_get_text(root, "spec.boundObjectRef.uid");
+    spec->ttl_s = tt_u64_min((uint64_t)ttl_s, TT_TOKEN_TTL_S_MAX);
+    spec->bound_kind = tt_json_mut_get_text(root, "spec.boundObjectRef.kind");
+    spec->bound.name = tt_json_mut_get_text(root, "spec.boundObjectRef.name");
+    spec->bound.uid = tt_json_mut_get_text(root, "spec.boundObjectRef.uid");
     struct tt_str version = tt_json_mut_get_text(root, "spec.boundObjectRef.apiVersion");
-    bool known = tt_str_eq_c(wish->bound_kind, "Pod") || tt_str_eq_c(wish->bound_kind, "Secret") ||
-                 tt_str_eq_c(wish->bound_kind, "Node");
+    bool known = tt_str_eq_c(spec->bound_kind, "Pod") || tt_str_eq_c(spec->bound_kind, "Secret") ||
+                 tt_str_eq_c(spec->bound_kind, "Node");
     if (tt_json_mut_get(root, "spec.boundObjectRef") != NULL &&
-        (!known || wish->bound.name.len == 0 || (version.len > 0 && !tt_str_eq_c(version, "v1")))) {
+        (!known || spec->bound.name.len == 0 || (version.len > 0 && !tt_str_eq_c(version, "v1")))) {
         return invalid(err, "spec.boundObjectRef: must name a Pod, Secret or Node (v1)");
     }
-    return read_audiences(tt_json_mut_get(root, "spec.audiences"), wish, err);
+    return read_audiences(tt_json_mut_get(root, "spec.audiences"), spec, err);
 }
 
 /* ---- bound objects ---- */
 
-static bool wants_audience(yyjson_val *pod, struct tt_str audience)
+static bool requests_audience(yyjson_val *pod, struct tt_str audience)
 {
     size_t i, j, count, source_count;
     yyjson_val *volume;
@@ -87,14 +87,14 @@ static bool wants_audience(yyjson_val *pod, struct tt_str audience)
 }
 
 /* Allows a node only tokens that are bound to its own pods, for the audiences that they request. */
-static int check_node(struct api_request *rq, const struct wish *wish, yyjson_val *bound,
+static int check_node(struct api_request *rq, const struct spec *spec, yyjson_val *bound,
                       struct tt_err *err)
 {
     struct tt_str node = rq->grant.token_node;
-    bool allowed = tt_str_eq_c(wish->bound_kind, "Pod") && wish->bound.uid.len > 0 &&
+    bool allowed = tt_str_eq_c(spec->bound_kind, "Pod") && spec->bound.uid.len > 0 &&
                    tt_str_eq(tt_json_get_str(bound, "spec.nodeName"), node);
-    for (size_t i = 0; allowed && i < wish->audience_count; i++) {
-        allowed = wants_audience(bound, wish->audiences[i]);
+    for (size_t i = 0; allowed && i < spec->audience_count; i++) {
+        allowed = requests_audience(bound, spec->audiences[i]);
     }
     return allowed
                ? TT_OK
@@ -104,32 +104,32 @@ static int check_node(struct api_request *rq, const struct wish *wish, yyjson_va
 }
 
 /* Checks that the ServiceAccount's token may be bound to `object`. */
-static int check_bound(struct api_request *rq, const struct wish *wish, yyjson_val *object,
+static int check_bound(struct api_request *rq, const struct spec *spec, yyjson_val *object,
                        struct tt_err *err)
 {
     struct tt_str uid = tt_json_get_str(object, "metadata.uid");
     if (!object) {
-        return TT_FAIL(err, TT_ENOTFOUND, "%.*s \"%.*s\" not found", TT_STR_ARG(wish->bound_kind),
-                       TT_STR_ARG(wish->bound.name));
+        return TT_FAIL(err, TT_ENOTFOUND, "%.*s \"%.*s\" not found", TT_STR_ARG(spec->bound_kind),
+                       TT_STR_ARG(spec->bound.name));
     }
-    if (wish->bound.uid.len > 0 && !tt_str_eq(uid, wish->bound.uid)) {
+    if (spec->bound.uid.len > 0 && !tt_str_eq(uid, spec->bound.uid)) {
         return TT_FAIL(err, TT_ECONFLICT,
                        "the UID in the bound object reference (%.*s) does not match that of %.*s \"%.*s\": it was deleted and recreated",
-                       TT_STR_ARG(wish->bound.uid), TT_STR_ARG(wish->bound_kind),
-                       TT_STR_ARG(wish->bound.name));
+                       TT_STR_ARG(spec->bound.uid), TT_STR_ARG(spec->bound_kind),
+                       TT_STR_ARG(spec->bound.name));
     }
-    if (tt_str_eq_c(wish->bound_kind, "Pod") &&
+    if (tt_str_eq_c(spec->bound_kind, "Pod") &&
         !tt_str_eq(tt_json_get_str(object, "spec.serviceAccountName"), rq->path.name)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "cannot bind token for serviceaccount \"%.*s\" to pod running with "
                        "different serviceaccount name",
                        TT_STR_ARG(rq->path.name));
     }
-    return rq->grant.token_node.len > 0 ? check_node(rq, wish, object, err) : TT_OK;
+    return rq->grant.token_node.len > 0 ? check_node(rq, spec, object, err) : TT_OK;
 }
 
 /* Records the pod's node in the token, for information only. */
-static int tell_node(const struct tt_token_source *source, yyjson_val *pod,
+static int set_node(const struct tt_token_source *source, yyjson_val *pod,
                      struct tt_account_token *token, struct tt_err *err)
 {
     struct tt_str name = tt_json_get_str(pod, "spec.nodeName");
@@ -142,28 +142,28 @@ static int tell_node(const struct tt_token_source *source, yyjson_val *pod,
 }
 
 static int bind_to(struct api_request *rq, const struct tt_token_source *source,
-                   const struct wish *wish, struct tt_account_token *token, struct tt_err *err)
+                   const struct spec *spec, struct tt_account_token *token, struct tt_err *err)
 {
-    bool is_pod = tt_str_eq_c(wish->bound_kind, "Pod");
-    bool is_node = tt_str_eq_c(wish->bound_kind, "Node");
+    bool is_pod = tt_str_eq_c(spec->bound_kind, "Pod");
+    bool is_node = tt_str_eq_c(spec->bound_kind, "Node");
     const char *resource = is_pod ? "pods" : is_node ? "nodes" : "secrets";
-    struct tt_token_object *place = is_pod ? &token->pod : is_node ? &token->node : &token->secret;
+    struct tt_token_object *binding = is_pod ? &token->pod : is_node ? &token->node : &token->secret;
     yyjson_val *object = NULL;
-    int r = tt_token_find(source, resource, is_node ? TT_STR("") : rq->path.ns, wish->bound.name,
+    int r = tt_token_find(source, resource, is_node ? TT_STR("") : rq->path.ns, spec->bound.name,
                           &object, err);
     if (r == TT_OK) {
-        r = check_bound(rq, wish, object, err);
+        r = check_bound(rq, spec, object, err);
     }
     if (r) {
         return r;
     }
-    *place = (struct tt_token_object){wish->bound.name, tt_json_get_str(object, "metadata.uid")};
-    return is_pod ? tell_node(source, object, token, err) : TT_OK;
+    *binding = (struct tt_token_object){spec->bound.name, tt_json_get_str(object, "metadata.uid")};
+    return is_pod ? set_node(source, object, token, err) : TT_OK;
 }
 
 /* ---- response ---- */
 
-static void write_answer(struct api_request *rq, const struct wish *wish,
+static void write_response(struct api_request *rq, const struct spec *spec,
                          const struct tt_account_token *token, struct tt_str text)
 {
     char time[TT_TIME_TEXT_SIZE];
@@ -186,12 +186,12 @@ static void write_answer(struct api_request *rq, const struct wish *wish,
     }
     tt_json_array_end(&w);
     tt_json_u64(&w, "expirationSeconds", token->expires_s - token->issued_s);
-    if (wish->bound_kind.len > 0) {
+    if (spec->bound_kind.len > 0) {
         tt_json_object(&w, "boundObjectRef");
-        tt_json_str(&w, "kind", wish->bound_kind);
+        tt_json_str(&w, "kind", spec->bound_kind);
         tt_json_c(&w, "apiVersion", "v1");
-        tt_json_str(&w, "name", wish->bound.name);
-        tt_json_str(&w, "uid", wish->bound.uid);
+        tt_json_str(&w, "name", spec->bound.name);
+        tt_json_str(&w, "uid", spec->bound.uid);
         tt_json_object_end(&w);
     }
     tt_json_object_end(&w);
@@ -204,7 +204,7 @@ static void write_answer(struct api_request *rq, const struct wish *wish,
 }
 
 static int sign(struct api_request *rq, const struct tt_token_source *source,
-                const struct wish *wish, struct tt_account_token *token, struct tt_err *err)
+                const struct spec *spec, struct tt_account_token *token, struct tt_err *err)
 {
     const struct tt_token_keys *keys = NULL;
     char *id = tt_arena_alloc(rq->arena, TT_UUID_TEXT_SIZE); /* in the arena because *token refers to it */
@@ -223,27 +223,27 @@ static int sign(struct api_request *rq, const struct tt_token_source *source,
         return r;
     }
     const struct tt_token_key *key = tt_token_keys_at(keys, 0);
-    token->audience_count = wish->audience_count;
-    memcpy(token->audiences, wish->audiences, sizeof token->audiences);
+    token->audience_count = spec->audience_count;
+    memcpy(token->audiences, spec->audiences, sizeof token->audiences);
     if (token->audience_count == 0) {
         token->audiences[token->audience_count++] = tt_str_c(key->issuer);
     }
     tt_uuid_v4(id);
     token->id = tt_str_c(id);
     token->issued_s = source->wall_ms / 1000;
-    token->expires_s = token->issued_s + wish->life_s;
+    token->expires_s = token->issued_s + spec->ttl_s;
     r = tt_account_token_sign(key, token, &text, err);
     if (r == TT_OK) {
-        write_answer(rq, wish, token, tt_buf_view(&text));
+        write_response(rq, spec, token, tt_buf_view(&text));
         api_respond_json(rq, 201, tt_buf_view(&rq->worker->text));
     }
     return r;
 }
 
-static int make_token(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int create_token(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     const struct tt_api_config *config = &rq->worker->api->config;
-    const struct wish *wish = rq->op;
+    const struct spec *spec = rq->op;
     struct tt_account_token token = {.ns = rq->path.ns};
     yyjson_val *account = NULL;
     const struct tt_token_source source = {version, config->sealer, rq->arena,
@@ -255,25 +255,25 @@ static int make_token(struct api_request *rq, struct tt_version *version, struct
     if (r == TT_OK) {
         token.account =
             (struct tt_token_object){rq->path.name, tt_json_get_str(account, "metadata.uid")};
-        r = wish->bound_kind.len > 0 ? bind_to(rq, &source, wish, &token, err) : TT_OK;
+        r = spec->bound_kind.len > 0 ? bind_to(rq, &source, spec, &token, err) : TT_OK;
     }
-    if (r == TT_OK && wish->bound_kind.len == 0 && rq->grant.token_node.len > 0) {
-        r = check_node(rq, wish, NULL, err);
+    if (r == TT_OK && spec->bound_kind.len == 0 && rq->grant.token_node.len > 0) {
+        r = check_node(rq, spec, NULL, err);
     }
-    return r ? r : sign(rq, &source, wish, &token, err);
+    return r ? r : sign(rq, &source, spec, &token, err);
 }
 
 static int handle_token_request(struct api_request *rq, struct tt_err *err)
 {
     struct tt_str json = {0};
     yyjson_mut_doc *doc = NULL;
-    struct wish *wish = tt_arena_alloc(rq->arena, sizeof *wish);
-    if (!wish) {
+    struct spec *spec = tt_arena_alloc(rq->arena, sizeof *spec);
+    if (!spec) {
         return api_no_memory(err);
     }
     int r = api_body_json(rq, &json, err);
     if (r == TT_OK) {
-        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     }
     if (r == TT_OK) {
         r = api_check_body(rq, TYPE_NAME, doc, TT_FIELDS_WARN, err);
@@ -281,11 +281,11 @@ static int handle_token_request(struct api_request *rq, struct tt_err *err)
     if (r) {
         return r;
     }
-    memset(wish, 0, sizeof *wish);
-    r = read_spec(yyjson_mut_doc_get_root(doc), wish, err);
+    memset(spec, 0, sizeof *spec);
+    r = read_spec(yyjson_mut_doc_get_root(doc), spec, err);
     if (r == TT_OK) {
-        rq->op = wish;
-        api_barrier(rq, make_token); /* the objects may have just been created on another server */
+        rq->op = spec;
+        api_barrier(rq, create_token); /* the objects may have just been created on another server */
     }
     return r;
 }

@@ -16,19 +16,19 @@ struct review {
  * number. */
 static size_t write_audiences(struct tt_json_writer *w, const struct review *review)
 {
-    yyjson_mut_val *asked = tt_json_mut_get(review->object.root, "spec.audiences");
+    yyjson_mut_val *requested = tt_json_mut_get(review->object.root, "spec.audiences");
     size_t count = 0;
     yyjson_mut_val *audience;
     yyjson_mut_arr_iter iter;
     tt_json_array(w, "audiences");
-    yyjson_mut_arr_iter_init(asked, &iter);
+    yyjson_mut_arr_iter_init(requested, &iter);
     while ((audience = yyjson_mut_arr_iter_next(&iter))) {
-        if (tt_account_token_is_for(&review->token, tt_json_mut_str_of(audience))) {
+        if (tt_account_token_has_audience(&review->token, tt_json_mut_str_of(audience))) {
             tt_json_str(w, NULL, tt_json_mut_str_of(audience));
             count++;
         }
     }
-    if (yyjson_mut_arr_size(asked) == 0 && api_token_is_for_us(&review->token)) {
+    if (yyjson_mut_arr_size(requested) == 0 && api_token_has_api_audience(&review->token)) {
         tt_json_str(w, NULL, review->token.issuer);
         count++;
     }
@@ -69,12 +69,12 @@ static bool write_status(struct tt_buf *buf, const struct review *review,
     tt_json_object(&w, NULL);
     tt_json_bool(&w, "authenticated", true);
     write_user(&w, subject);
-    bool fits = write_audiences(&w, review) > 0;
+    bool matches = write_audiences(&w, review) > 0;
     tt_json_object_end(&w);
-    return fits;
+    return matches;
 }
 
-static void write_refusal(struct tt_buf *buf, const char *why)
+static void write_rejection(struct tt_buf *buf, const char *why)
 {
     struct tt_json_writer w;
     tt_buf_reset(buf);
@@ -85,13 +85,13 @@ static void write_refusal(struct tt_buf *buf, const char *why)
     tt_json_object_end(&w);
 }
 
-static int answer(struct api_request *rq, struct review *review, struct tt_err *err)
+static int respond(struct api_request *rq, struct review *review, struct tt_err *err)
 {
     struct tt_object *object = &review->object;
     struct tt_buf *buf = &rq->worker->text;
     yyjson_mut_doc *status = NULL;
     int r =
-        tt_json_parse(rq->arena, tt_buf_view(buf), TT_JSON_DUPLICATES_REFUSE, NULL, &status, err);
+        tt_json_parse(rq->arena, tt_buf_view(buf), TT_JSON_DUPLICATES_REJECT, NULL, &status, err);
     if (r) {
         return r;
     }
@@ -123,17 +123,17 @@ static int review_with(struct api_request *rq, struct tt_version *version, struc
     }
     if (r == TT_OK) {
         if (!write_status(buf, review, &subject)) {
-            write_refusal(buf, "the token is for other audiences");
+            write_rejection(buf, "the token is for other audiences");
         }
     } else if (r == TT_ENOTFOUND || r == TT_EUNAUTHORIZED) {
         char message[512];
         (void)tt_err_format(&why, message, sizeof message); /* truncation is harmless */
-        write_refusal(buf, message);
+        write_rejection(buf, message);
     } else {
         *err = why;
         return r;
     }
-    return answer(rq, review, err);
+    return respond(rq, review, err);
 }
 
 int api_review_token(struct api_request *rq, const struct tt_object *object, struct tt_err *err)

@@ -28,7 +28,7 @@ static int read_binding(struct api_request *rq, struct api_write *op, struct tt_
 {
     yyjson_mut_doc *doc = NULL;
     int r =
-        tt_json_parse(rq->worker->scratch, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        tt_json_parse(rq->worker->scratch, op->body, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     if (r) {
         return r;
     }
@@ -73,7 +73,7 @@ static int admit_binding(struct api_request *rq, struct api_write *op, struct tt
     op->action = API_WRITE_PUT;
     op->is_system = true;
     op->name = rq->path.name;
-    op->uid = api_write_keep(rq, tt_object_uid(&pod));
+    op->uid = api_write_copy_str(rq, tt_object_uid(&pod));
     r = api_write_review(rq, op, op->body, TT_STR(""), err);
     return r ? r : api_write_encode(rq, op, &pod, err);
 }
@@ -85,7 +85,7 @@ static int handle_binding(struct api_request *rq, struct tt_err *err)
     if (r) {
         return r;
     }
-    op->answers_status = true;
+    op->returns_status = true;
     op->http_status = 201;
     return api_write_start(rq, op, err);
 }

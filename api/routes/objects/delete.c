@@ -10,7 +10,7 @@
 #include "model/crd/conversion.h"
 #include "model/object/status.h"
 
-enum { PIECE_OPS = 32, COLLECTION_ATTEMPTS = 64, PIECE_SIZE_MAX = 512 << 10 };
+enum { BATCH_OPS = 32, COLLECTION_ATTEMPTS = 64, BATCH_SIZE_MAX = 512 << 10 };
 
 /* Query parameters apply to the options that the body does not set. */
 static int merge_query(const struct api_request *rq, struct tt_delete_options *options,
@@ -52,7 +52,7 @@ static int read_options(struct api_request *rq, struct tt_delete_options *ret_op
     int r = api_body_json(rq, &json, err);
     bool present = r == TT_OK && tt_str_trim(json).len > 0;
     if (present) {
-        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        r = tt_json_parse(rq->arena, json, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
         r = r ? r : check_options(rq, doc, err);
     }
     if (r == TT_OK) {
@@ -78,7 +78,7 @@ static int delete_object(struct api_request *rq, struct api_write *op, struct tt
 {
     enum tt_deletion outcome = TT_DELETION_REMOVE;
     struct tt_review review = review_of(rq, object);
-    int r = tt_review_act(&op->admission, &review, err);
+    int r = tt_review_readonly(&op->admission, &review, err);
     if (r == TT_OK) {
         r = tt_admit_delete(&op->admission, object, op->old_revision, &op->delete_options, &outcome,
                             err);
@@ -87,11 +87,11 @@ static int delete_object(struct api_request *rq, struct api_write *op, struct tt
         return r;
     }
     if (outcome != TT_DELETION_UNCHANGED) {
-        api_write_warn_of_home(rq, object);
+        api_write_warn_placed(rq, object);
     }
     op->name = rq->path.name;
-    op->uid = api_write_keep(rq, tt_object_uid(object));
-    op->answers_status = outcome == TT_DELETION_REMOVE;
+    op->uid = api_write_copy_str(rq, tt_object_uid(object));
+    op->returns_status = outcome == TT_DELETION_REMOVE;
     op->is_system = true;
     op->action = outcome == TT_DELETION_REMOVE ? API_WRITE_DELETE
                  : outcome == TT_DELETION_MARK ? API_WRITE_PUT
@@ -120,7 +120,7 @@ static int admit_eviction(struct api_request *rq, struct api_write *op, struct t
     if (r == TT_OK) {
         r = delete_object(rq, op, &pod, err);
     }
-    op->answers_status = true; /* even if the pod is only marked for deletion */
+    op->returns_status = true; /* even if the pod is only marked for deletion */
     return r;
 }
 
@@ -164,7 +164,7 @@ static int handle_eviction(struct api_request *rq, struct tt_err *err)
     yyjson_mut_doc *doc = NULL;
     int r = api_write_new_json(rq, admit_eviction, &op, err);
     if (r == TT_OK) {
-        r = tt_json_parse(rq->arena, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        r = tt_json_parse(rq->arena, op->body, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     }
     if (r) {
         return r;
@@ -186,13 +186,13 @@ struct collection_op {
     bool last;                        /* the current batch is the last */
     unsigned conflicts;               /* batch retries; at most COLLECTION_ATTEMPTS */
 };
-enum { RELIED_MAX = 64 /* other rows that a batch may depend on */ };
-struct piece {
+enum { DEPENDENCIES_MAX = 64 /* other rows that a batch may depend on */ };
+struct batch {
     /* RBAC rows, one row per op, and the rows that admission depends on. */
-    struct tt_compare compares[API_RULES_ROWS_MAX + PIECE_OPS + RELIED_MAX];
-    size_t relied_count;             /* compares added by admission */
+    struct tt_compare compares[API_RBAC_ROWS_MAX + BATCH_OPS + DEPENDENCIES_MAX];
+    size_t dependency_count;             /* compares added by admission */
     size_t compare_count;
-    struct tt_txn_op ops[PIECE_OPS]; /* deletes, and puts of marked objects */
+    struct tt_txn_op ops[BATCH_OPS]; /* deletes, and puts of marked objects */
     size_t op_count;
     size_t size;                     /* bytes of the puts */
     struct tt_version *version;      /* borrowed; the version used for admission */
@@ -200,18 +200,18 @@ struct piece {
     size_t pending_count;            /* objects waiting for webhooks */
 };
 
-static int collection_piece(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+static int collection_batch(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
 /* Advances past the current batch, after it was committed or needed no write. */
-static void next_piece(struct api_request *rq)
+static void next_batch(struct api_request *rq)
 {
     struct collection_op *op = rq->op;
     op->left.from = op->next;
-    api_reviews_forget(rq);
+    api_reviews_clear(rq);
     if (op->last) {
         api_respond_success(rq, 200, TT_STR(""), TT_STR(""));
     } else {
-        api_barrier(rq, collection_piece);
+        api_barrier(rq, collection_batch);
     }
 }
 
@@ -230,29 +230,29 @@ static int put_marked(struct api_request *rq, const struct tt_object *object, st
 
 /* Adds the admission's compares to the batch without duplicates. Most objects depend on the same
  * rows, or on none. */
-static int rely(struct piece *piece, const struct tt_admission *admission, struct tt_err *err)
+static int add_dependencies(struct batch *batch, const struct tt_admission *admission, struct tt_err *err)
 {
     for (size_t i = 0; i < admission->compare_count; i++) {
         size_t at = 0;
-        while (at < piece->compare_count &&
-               !tt_str_eq(piece->compares[at].key, admission->compares[i].key)) {
+        while (at < batch->compare_count &&
+               !tt_str_eq(batch->compares[at].key, admission->compares[i].key)) {
             at++;
         }
-        if (at < piece->compare_count) {
+        if (at < batch->compare_count) {
             continue; /* same version, so the same revision */
         }
-        if (piece->relied_count == RELIED_MAX) {
+        if (batch->dependency_count == DEPENDENCIES_MAX) {
             return TT_FAIL(err, TT_ETOOLARGE,
                            "these objects depend on too many others: delete them individually");
         }
-        piece->relied_count++;
-        piece->compares[piece->compare_count++] = admission->compares[i];
+        batch->dependency_count++;
+        batch->compares[batch->compare_count++] = admission->compares[i];
     }
     return TT_OK;
 }
 
 static int add_item(struct api_request *rq, struct collection_op *op, const struct tt_item *item,
-                    struct piece *piece, struct tt_err *err)
+                    struct batch *batch, struct tt_err *err)
 {
     struct tt_str text;
     struct tt_arena *scratch = rq->worker->scratch;
@@ -265,40 +265,40 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
     if (r || !api_selectors_match(rq, root)) {
         return r;
     }
-    struct tt_admission admission = {.version = piece->version,
+    struct tt_admission admission = {.version = batch->version,
                                      .arena = rq->arena,
                                      .subject = &rq->subject,
-                                     .rbac = api_rules_of(rq->worker),
+                                     .rbac = api_rbac_index(rq->worker),
                                      .kinds = rq->kinds,
-                                     .reviews = piece->reviews,
+                                     .reviews = batch->reviews,
                                      .now_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
     struct tt_object object;
     enum tt_deletion outcome = TT_DELETION_REMOVE;
     r = tt_object_stored(rq->kind, scratch, text, item->mod_revision, &object, err);
     if (r == TT_OK) {
         struct tt_review review = review_of(rq, &object);
-        r = tt_review_act(&admission, &review, err);
+        r = tt_review_readonly(&admission, &review, err);
     }
     if (r == TT_OK) {
         r = tt_admit_delete(&admission, &object, item->mod_revision, &op->options, &outcome, err);
     }
-    r = r ? r : rely(piece, &admission, err);
+    r = r ? r : add_dependencies(batch, &admission, err);
     if (r || outcome == TT_DELETION_UNCHANGED) {
         return r;
     }
-    api_write_warn_of_home(rq, &object);
+    api_write_warn_placed(rq, &object);
     char *key = tt_arena_strndup(rq->arena, item->key.ptr, item->key.len);
     if (!key) {
         return api_no_memory(err);
     }
-    struct tt_txn_op *change = &piece->ops[piece->op_count];
+    struct tt_txn_op *change = &batch->ops[batch->op_count];
     *change = (struct tt_txn_op){.kind = TT_OP_DELETE, .key = tt_str(key, item->key.len)};
-    piece->compares[piece->compare_count++] = (struct tt_compare){change->key, item->mod_revision};
+    batch->compares[batch->compare_count++] = (struct tt_compare){change->key, item->mod_revision};
     if (outcome == TT_DELETION_MARK) {
         r = put_marked(rq, &object, change, err);
-        piece->size += change->value.bytes.len;
+        batch->size += change->value.bytes.len;
     }
-    piece->op_count++;
+    batch->op_count++;
     return r;
 }
 
@@ -310,18 +310,18 @@ static int collection_proposed(struct api_request *rq, const struct api_outcome 
         if (++op->conflicts > COLLECTION_ATTEMPTS) {
             return api_write_conflict(rq, err);
         }
-        api_barrier(rq, collection_piece);
+        api_barrier(rq, collection_batch);
         return TT_OK;
     }
     if (outcome->code) {
         return TT_FAIL(err, outcome->code, "the collection was only partially deleted");
     }
-    next_piece(rq);
+    next_batch(rq);
     return TT_OK;
 }
 
 /* Returns the smallest key greater than `key`. */
-static int key_behind(struct api_request *rq, struct tt_str key, struct tt_str *ret_next,
+static int key_after(struct api_request *rq, struct tt_str key, struct tt_str *ret_next,
                       struct tt_err *err)
 {
     char *next = tt_arena_alloc(rq->arena, key.len + 1);
@@ -335,7 +335,7 @@ static int key_behind(struct api_request *rq, struct tt_str key, struct tt_str *
 }
 
 static int collect(struct api_request *rq, struct collection_op *op, struct tt_version *version,
-                   struct piece *piece, struct tt_err *err)
+                   struct batch *batch, struct tt_err *err)
 {
     struct tt_scan *scan = NULL;
     int r = tt_scan_new(version, op->left.from, op->left.to, 0, &scan, err);
@@ -344,54 +344,54 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
     }
     const struct tt_item *item = NULL;
     const struct tt_item *newest = NULL;
-    while (r == TT_OK && piece->op_count + piece->pending_count < PIECE_OPS &&
-           piece->size < PIECE_SIZE_MAX && (item = tt_scan_next(scan))) {
-        r = add_item(rq, op, item, piece, err);
+    while (r == TT_OK && batch->op_count + batch->pending_count < BATCH_OPS &&
+           batch->size < BATCH_SIZE_MAX && (item = tt_scan_next(scan))) {
+        r = add_item(rq, op, item, batch, err);
         newest = item;
         if (r == TT_EPENDING) { /* the batch's webhook calls are sent together */
-            piece->pending_count++;
+            batch->pending_count++;
             r = TT_OK;
         }
     }
     op->last = item == NULL;
     if (r == TT_OK && newest) {
-        r = key_behind(rq, newest->key, &op->next, err);
+        r = key_after(rq, newest->key, &op->next, err);
     }
     tt_scan_free(scan);
     return r;
 }
 
-static int collection_piece(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+static int collection_batch(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct collection_op *op = rq->op;
-    struct piece *piece = tt_arena_alloc(rq->arena, sizeof *piece);
-    if (!piece) {
+    struct batch *batch = tt_arena_alloc(rq->arena, sizeof *batch);
+    if (!batch) {
         return api_no_memory(err);
     }
-    memset(piece, 0, sizeof *piece);
-    int r = api_authorise(rq, version, err); /* each batch compares the rows that authorize it */
-    piece->compare_count = r ? 0 : api_rules_rows(rq, piece->compares);
-    piece->version = version;
-    r = r ? r : api_reviews_begin(rq, version, &piece->reviews, err);
-    if (piece->reviews != NULL) {
-        piece->reviews->is_dry_run = op->options.dry_run;
+    memset(batch, 0, sizeof *batch);
+    int r = api_authorize(rq, version, err); /* each batch compares the rows that authorize it */
+    batch->compare_count = r ? 0 : api_rbac_rows(rq, batch->compares);
+    batch->version = version;
+    r = r ? r : api_reviews_begin(rq, version, &batch->reviews, err);
+    if (batch->reviews != NULL) {
+        batch->reviews->is_dry_run = op->options.dry_run;
     }
-    r = r ? r : collect(rq, op, version, piece, err);
+    r = r ? r : collect(rq, op, version, batch, err);
     if (r) {
-        api_reviews_tell(rq);
+        api_reviews_set_message(rq);
         return r;
     }
-    if (piece->pending_count > 0) {
-        return api_reviews_ask(rq, collection_piece, err);
+    if (batch->pending_count > 0) {
+        return api_reviews_send(rq, collection_batch, err);
     }
-    if (piece->op_count == 0 || op->options.dry_run) {
-        next_piece(rq); /* a batch without rows is the last */
+    if (batch->op_count == 0 || op->options.dry_run) {
+        next_batch(rq); /* a batch without rows is the last */
         return TT_OK;
     }
-    struct tt_txn txn = {.compares = piece->compares,
-                         .compare_count = piece->compare_count,
-                         .ops = piece->ops,
-                         .op_count = piece->op_count,
+    struct tt_txn txn = {.compares = batch->compares,
+                         .compare_count = batch->compare_count,
+                         .ops = batch->ops,
+                         .op_count = batch->op_count,
                          .actor = rq->subject.actor,
                          .impersonator = rq->subject.impersonator,
                          .verb = TT_STR("deletecollection")};
@@ -418,7 +418,7 @@ static int handle_delete_collection(struct api_request *rq, struct tt_err *err)
     if (r) {
         return r;
     }
-    api_barrier(rq, collection_piece);
+    api_barrier(rq, collection_batch);
     return TT_OK;
 }
 

@@ -20,8 +20,8 @@
 #include "model/render/table.h"
 
 enum {
-    PIECE_ITEMS = 64,
-    PIECE_SIZE = 64 << 10,
+    CHUNK_ITEMS = 64,
+    CHUNK_SIZE = 64 << 10,
     TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
     PAGE_BYTES_MAX = 48 << 20,
     PAGE_SIZE_FULL = 896 << 10, /* below 2 MiB even with one more maximal object */
@@ -44,7 +44,7 @@ struct list_op {
     struct tt_version *version;    /* borrowed from the scan */
     struct api_newest *newest;     /* owned; newestFirst order; NULL for key order */
     uint64_t until;                /* newestFirst: highest create revision; 0 for any */
-    struct tt_buf piece;           /* encoded but not yet accepted by the stream */
+    struct tt_buf chunk;           /* encoded but not yet accepted by the stream */
     bool begun;                    /* the head has been encoded */
     bool ended;                    /* the tail has been encoded */
 };
@@ -56,13 +56,13 @@ static void list_cleanup(struct api_request *rq)
     op->newest = NULL;
     tt_scan_free(op->scan);
     op->scan = NULL;
-    tt_buf_fini(&op->piece);
+    tt_buf_fini(&op->chunk);
 }
 
 /* Turns fieldSelector=metadata.name=X within one namespace into a single-key range. */
 static int narrow_to_name(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
-    struct tt_str name = api_selectors_demand(rq, "metadata.name");
+    struct tt_str name = api_selectors_exact(rq, "metadata.name");
     if (name.len == 0 || (rq->kind->namespaced && rq->path.ns.len == 0)) {
         return TT_OK;
     }
@@ -131,7 +131,7 @@ static int check_revision(const struct api_request *rq, struct list_op *op, stru
  * contain escapes. */
 static bool mentions_machine(const struct api_request *rq, struct tt_str text)
 {
-    struct tt_str machine = api_selectors_demand(rq, "spec.stateMachine");
+    struct tt_str machine = api_selectors_exact(rq, "spec.stateMachine");
     return machine.len == 0 || !tt_str_eq_c(rq->kind->group, "workflow.tutti.dev") ||
            tt_str_find_str(text, machine) >= 0;
 }
@@ -160,20 +160,20 @@ static int write_item(struct api_request *rq, struct list_op *op, const struct t
     if (rq->format == API_FORMAT_TABLE) {
         struct tt_table_style style = {rq->kind, op->include,
                                        tt_clock_wall_ms(rq->worker->api->config.clock)};
-        return tt_table_row(&op->piece, rq->worker->scratch, &style, &row, err);
+        return tt_table_row(&op->chunk, rq->worker->scratch, &style, &row, err);
     }
     if (!row.first) {
-        tt_buf_char(&op->piece, ',');
+        tt_buf_char(&op->chunk, ',');
     }
     if (rq->format == API_FORMAT_METADATA) {
-        return tt_object_write_metadata(&op->piece, rq->worker->scratch, &row, err);
+        return tt_object_write_metadata(&op->chunk, rq->worker->scratch, &row, err);
     }
-    tt_object_write_spliced(&op->piece, row.stored, row.splice, row.revision);
+    tt_object_write_spliced(&op->chunk, row.stored, row.splice, row.revision);
     return TT_OK;
 }
 
 /* Returns the number of objects from `next` on, or 0 if it is unknown. */
-static uint64_t count_rest(struct api_request *rq, const struct list_op *op, struct tt_str next)
+static uint64_t count_remaining(struct api_request *rq, const struct list_op *op, struct tt_str next)
 {
     if (!api_selectors_all(rq) || op->newest != NULL) {
         return 0;
@@ -188,7 +188,7 @@ static uint64_t count_rest(struct api_request *rq, const struct list_op *op, str
 static int end_page(struct api_request *rq, struct list_op *op, const struct tt_item *next,
                     struct tt_err *err)
 {
-    op->remaining = count_rest(rq, op, next->key);
+    op->remaining = count_remaining(rq, op, next->key);
     struct api_list_token token = {op->revision, op->remaining, next->key};
     if (op->newest != NULL) {
         const char *key = tt_arena_printf(rq->arena, "%.*s" BY_AGE, TT_STR_ARG(op->whole.from));
@@ -205,17 +205,17 @@ static bool is_full(const struct list_op *op)
     return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL);
 }
 
-static int fill_piece(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
+static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
 {
     bool is_whole = (rq->format == API_FORMAT_TABLE && op->limit > 0) || rq->dialect;
-    for (unsigned count = 0; is_whole || (count < PIECE_ITEMS && op->piece.len < PIECE_SIZE);) {
+    for (unsigned count = 0; is_whole || (count < CHUNK_ITEMS && op->chunk.len < CHUNK_SIZE);) {
         const struct tt_item *item =
             op->newest != NULL ? api_newest_next(op->newest) : tt_scan_next(op->scan);
         if (!item) {
             *ret_end = true;
             return TT_OK;
         }
-        if (op->newest != NULL && api_newest_is_over(op->newest)) {
+        if (op->newest != NULL && api_newest_is_over_limit(op->newest)) {
             *ret_end = true;
             return end_page(rq, op, item, err); /* the page may be empty */
         }
@@ -232,15 +232,15 @@ static int fill_piece(struct api_request *rq, struct list_op *op, bool *ret_end,
             *ret_end = true;
             return end_page(rq, op, item, err);
         }
-        size_t before = op->piece.len;
+        size_t before = op->chunk.len;
         r = write_item(rq, op, item, text, err);
         if (r) {
             return r;
         }
-        op->sent_size += op->piece.len - before;
+        op->sent_size += op->chunk.len - before;
         op->sent++;
         count++;
-        if (!tt_buf_ok(&op->piece)) {
+        if (!tt_buf_ok(&op->chunk)) {
             return TT_FAIL(err, TT_ETOOLARGE, "the page is too large: request fewer objects");
         }
     }
@@ -281,7 +281,7 @@ static int wrap_table(struct api_request *rq, struct list_op *op, struct tt_err 
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
     tt_table_begin(buf, rq->kind, &meta, true);
-    tt_buf_str(buf, tt_buf_view(&op->piece));
+    tt_buf_str(buf, tt_buf_view(&op->chunk));
     tt_table_end(buf);
     if (!tt_buf_ok(buf)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the page is too large: request fewer objects");
@@ -290,32 +290,32 @@ static int wrap_table(struct api_request *rq, struct list_op *op, struct tt_err 
     return TT_OK;
 }
 
-static void begin_piece(struct api_request *rq, struct list_op *op)
+static void begin_chunk(struct api_request *rq, struct list_op *op)
 {
-    tt_buf_reset(&op->piece);
+    tt_buf_reset(&op->chunk);
     if (op->begun) {
         return;
     }
     op->begun = true;
     if (rq->format != API_FORMAT_TABLE) {
-        write_head(rq, &op->piece);
+        write_head(rq, &op->chunk);
     } else if (op->limit == 0) {
         struct tt_table_list_meta meta = {.revision = op->revision};
-        tt_table_begin(&op->piece, rq->kind, &meta, true);
+        tt_table_begin(&op->chunk, rq->kind, &meta, true);
     }
 }
 
-static int next_piece(struct api_request *rq, struct list_op *op, struct tt_err *err)
+static int next_chunk(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
-    begin_piece(rq, op);
-    int r = fill_piece(rq, op, &op->ended, err);
+    begin_chunk(rq, op);
+    int r = fill_chunk(rq, op, &op->ended, err);
     if (r || !op->ended) {
         return r;
     }
     if (rq->format != API_FORMAT_TABLE) {
-        write_tail(op, &op->piece);
+        write_tail(op, &op->chunk);
     } else if (op->limit == 0) {
-        tt_table_end(&op->piece);
+        tt_table_end(&op->chunk);
     }
     return TT_OK;
 }
@@ -327,8 +327,8 @@ static void pump(struct api_request *rq)
     struct tt_err err;
     tt_err_init(&err);
     for (;;) {
-        if (op->piece.len > 0) {
-            struct tt_http_part part = {.bytes = tt_buf_view(&op->piece)};
+        if (op->chunk.len > 0) {
+            struct tt_http_part part = {.bytes = tt_buf_view(&op->chunk)};
             int r = tt_http_stream_write(rq->ex, &part, 1);
             if (r == TT_EBUSY) {
                 return; /* on_drain retries this chunk */
@@ -342,7 +342,7 @@ static void pump(struct api_request *rq)
             api_stream_end(rq);
             return;
         }
-        if (next_piece(rq, op, &err)) {
+        if (next_chunk(rq, op, &err)) {
             api_stream_abort(rq); /* a partial list must not appear complete */
             return;
         }
@@ -358,9 +358,9 @@ static void on_drain(void *ctx, struct tt_http_exchange *ex)
     }
 }
 
-static int first_piece(struct api_request *rq, struct list_op *op, struct tt_err *err)
+static int first_chunk(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
-    int r = next_piece(rq, op, err);
+    int r = next_chunk(rq, op, err);
     if (r) {
         return r;
     }
@@ -368,9 +368,9 @@ static int first_piece(struct api_request *rq, struct list_op *op, struct tt_err
         return wrap_table(rq, op, err);
     }
     if (op->ended) {
-        struct tt_http_part part = {.bytes = tt_buf_view(&op->piece)};
-        struct tt_buf keep = op->piece; /* ending the request must not free the response */
-        op->piece = (struct tt_buf){0};
+        struct tt_http_part part = {.bytes = tt_buf_view(&op->chunk)};
+        struct tt_buf keep = op->chunk; /* ending the request must not free the response */
+        op->chunk = (struct tt_buf){0};
         api_respond_parts(rq, 200, &part, 1);
         tt_buf_fini(&keep);
         return TT_OK;
@@ -402,13 +402,13 @@ static int expired(struct api_request *rq, struct list_op *op, struct tt_err *er
 static int list_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct list_op *op = rq->op;
-    uint64_t present = tt_version_revision(version);
-    if (op->at_revision == present) {
+    uint64_t current = tt_version_revision(version);
+    if (op->at_revision == current) {
         op->at_revision = 0;
     }
-    op->revision = op->at_revision > 0 ? op->at_revision : present;
+    op->revision = op->at_revision > 0 ? op->at_revision : current;
     op->version = version;
-    tt_buf_init(&op->piece, PAGE_BYTES_MAX);
+    tt_buf_init(&op->chunk, PAGE_BYTES_MAX);
     rq->cleanup = list_cleanup;
     int r = tt_scan_new(version, op->from, op->to, op->at_revision, &op->scan, err);
     if (r == TT_EEXPIRED) {
@@ -425,7 +425,7 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
         uint64_t count = tt_version_count_range(version, op->from, op->to);
         op->newest = api_newest_new(op->scan, count, op->until);
     }
-    return first_piece(rq, op, err);
+    return first_chunk(rq, op, err);
 }
 
 static int apply_token(struct api_request *rq, struct list_op *op, struct tt_err *err)

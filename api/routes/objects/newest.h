@@ -20,7 +20,7 @@ struct api_newest *api_newest_new(struct tt_scan *scan, uint64_t count, uint64_t
 const struct tt_item *api_newest_next(struct api_newest *newest); /* NULL at the end */
 /* Reports whether the item returned last exceeds API_NEWEST_MAX. The next page must start with
  * it. */
-bool api_newest_is_over(const struct api_newest *newest);
+bool api_newest_is_over_limit(const struct api_newest *newest);
 void api_newest_free(struct api_newest *newest); /* accepts NULL */
 
 #endif

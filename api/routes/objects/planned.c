@@ -11,65 +11,65 @@
 #include "model/object/keys.h"
 #include "model/stack/plan.h"
 
-enum { ROOM_FIRST = 64, CHANGES_MAX = 100000 };
+enum { CAPACITY_INITIAL = 64, CHANGES_MAX = 100000 };
 
 struct row {
     struct tt_str key;     /* in the scratch arena */
     uint64_t mod_revision; /* 0 if absent */
     bool is_changing;      /* the plan modifies it */
 };
-struct looked_at {
+struct read_set {
     struct api_request *rq;     /* borrowed */
     struct tt_version *version; /* borrowed */
     struct row *rows;           /* in the scratch arena */
-    size_t count, room;
+    size_t count, capacity;
     bool is_full;               /* the arena is full, or a key is too long */
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
                     struct tt_str *ret_text)
 {
-    const struct looked_at *all = ctx;
-    return tt_item_text(item, all->rq->worker->api->config.sealer, arena, ret_text, NULL) == TT_OK;
+    const struct read_set *reads = ctx;
+    return tt_item_text(item, reads->rq->worker->api->config.sealer, arena, ret_text, NULL) == TT_OK;
 }
 
-static bool make_room(struct looked_at *all)
+static bool grow_rows(struct read_set *reads)
 {
-    if (all->count < all->room) {
+    if (reads->count < reads->capacity) {
         return true;
     }
-    size_t room = all->room > 0 ? 2 * all->room : ROOM_FIRST;
-    struct row *rows = tt_arena_alloc(all->rq->worker->scratch, room * sizeof *rows);
+    size_t capacity = reads->capacity > 0 ? 2 * reads->capacity : CAPACITY_INITIAL;
+    struct row *rows = tt_arena_alloc(reads->rq->worker->scratch, capacity * sizeof *rows);
     if (!rows) {
         return false;
     }
-    if (all->count > 0) {
-        memcpy(rows, all->rows, all->count * sizeof *rows);
+    if (reads->count > 0) {
+        memcpy(rows, reads->rows, reads->count * sizeof *rows);
     }
-    all->rows = rows;
-    all->room = room;
+    reads->rows = rows;
+    reads->capacity = capacity;
     return true;
 }
 
-static void see(void *ctx, const struct tt_object_ref *ref, bool is_changing)
+static void record_read(void *ctx, const struct tt_object_ref *ref, bool is_changing)
 {
-    struct looked_at *all = ctx;
+    struct read_set *reads = ctx;
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    bool ok = tt_key_object(&key, ref, NULL) == TT_OK && make_room(all);
-    const char *copy = ok ? tt_arena_strndup(all->rq->worker->scratch, key.ptr, key.len) : NULL;
+    bool ok = tt_key_object(&key, ref, NULL) == TT_OK && grow_rows(reads);
+    const char *copy = ok ? tt_arena_strndup(reads->rq->worker->scratch, key.ptr, key.len) : NULL;
     if (!copy) {
-        all->is_full = true;
+        reads->is_full = true;
         return;
     }
-    const struct tt_item *item = tt_version_get(all->version, tt_buf_view(&key));
-    all->rows[all->count++] =
+    const struct tt_item *item = tt_version_get(reads->version, tt_buf_view(&key));
+    reads->rows[reads->count++] =
         (struct row){tt_str(copy, key.len), item ? item->mod_revision : 0, is_changing};
 }
 
-static int make_plan(struct looked_at *all, const struct api_write *op, struct tt_err *err)
+static int compute_plan(struct read_set *reads, const struct api_write *op, struct tt_err *err)
 {
-    struct api_request *rq = all->rq;
+    struct api_request *rq = reads->rq;
     struct tt_arena *scratch = rq->worker->scratch;
     struct tt_buf *text = &rq->worker->text;
     yyjson_doc *objects = NULL;
@@ -83,16 +83,16 @@ static int make_plan(struct looked_at *all, const struct api_write *op, struct t
         return api_no_memory(err);
     }
     int r = tt_json_read(scratch, tt_buf_view(text), &objects, err);
-    const struct tt_plan_source source = {.version = all->version,
+    const struct tt_plan_source source = {.version = reads->version,
                                           .kinds = rq->kinds,
                                           .ns = rq->path.ns,
                                           .objects = r ? NULL : yyjson_doc_get_root(objects),
                                           .text = text_of,
                                           .admit = NULL, /* already admitted with the write itself */
-                                          .see = see,
-                                          .ctx = all};
-    r = r ? r : tt_plan_make(&source, doc, &plan, err);
-    return r == TT_OK && all->is_full ? api_no_memory(err) : r;
+                                          .visit = record_read,
+                                          .ctx = reads};
+    r = r ? r : tt_plan_create(&source, doc, &plan, err);
+    return r == TT_OK && reads->is_full ? api_no_memory(err) : r;
 }
 
 /* ---- change detection ---- */
@@ -102,7 +102,7 @@ static int by_key(const void *a, const void *b)
     return tt_str_cmp(((const struct row *)a)->key, ((const struct row *)b)->key);
 }
 
-static int moved(struct tt_str key, struct tt_err *err)
+static int stale_plan(struct tt_str key, struct tt_err *err)
 {
     struct tt_object_ref ref;
     return tt_key_parse(key, &ref)
@@ -111,34 +111,34 @@ static int moved(struct tt_str key, struct tt_err *err)
                : TT_FAIL(err, TT_ECONFLICT, "the store has changed since the plan was created");
 }
 
-static int check_history(const struct looked_at *all, struct tt_err *err)
+static int check_history(const struct read_set *reads, struct tt_err *err)
 {
     struct tt_history_cursor cursor;
     struct tt_change change;
-    uint64_t since = all->rq->query.planned_at, now = tt_version_revision(all->version);
-    if (since >= now || !all->rows) {
+    uint64_t since = reads->rq->query.planned_at, now = tt_version_revision(reads->version);
+    if (since >= now || !reads->rows) {
         return TT_OK;
     }
-    if (now - since > CHANGES_MAX || tt_history_seek(all->version, since, &cursor, NULL)) {
-        return moved(TT_STR(""), err);
+    if (now - since > CHANGES_MAX || tt_history_seek(reads->version, since, &cursor, NULL)) {
+        return stale_plan(TT_STR(""), err);
     }
-    while (tt_history_next(all->version, &cursor, &change)) {
+    while (tt_history_next(reads->version, &cursor, &change)) {
         const struct row sought = {.key = change.item ? change.item->key : change.prev->key};
-        if (bsearch(&sought, all->rows, all->count, sizeof *all->rows, by_key)) {
-            return moved(sought.key, err);
+        if (bsearch(&sought, reads->rows, reads->count, sizeof *reads->rows, by_key)) {
+            return stale_plan(sought.key, err);
         }
     }
     return TT_OK;
 }
 
-static int add_compares(const struct looked_at *all, struct api_write *op, struct tt_err *err)
+static int add_compares(const struct read_set *reads, struct api_write *op, struct tt_err *err)
 {
     int r = TT_OK;
     for (int round = 0; round < 2; round++) {
-        for (size_t i = 0; r == TT_OK && i < all->count &&
+        for (size_t i = 0; r == TT_OK && i < reads->count &&
                            op->admission.compare_count < TT_ADMISSION_COMPARES_MAX;
              i++) {
-            const struct row *row = &all->rows[i];
+            const struct row *row = &reads->rows[i];
             if (row->is_changing == (round == 0)) {
                 r = tt_admission_compare(&op->admission, row->key, row->mod_revision, err);
             }
@@ -147,21 +147,21 @@ static int add_compares(const struct looked_at *all, struct api_write *op, struc
     return r;
 }
 
-int api_write_hold_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
+int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
                         struct tt_err *err)
 {
-    struct looked_at all = {.rq = rq, .version = version};
+    struct read_set reads = {.rq = rq, .version = version};
     if ((rq->verb != TT_VERB_CREATE && rq->verb != TT_VERB_UPDATE) ||
         rq->path.subresource.len > 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "plannedAt is supported only for POST and PUT of objects");
     }
-    int r = make_plan(&all, op, err);
+    int r = compute_plan(&reads, op, err);
     if (r) {
         return r;
     }
-    if (all.count > 0) {
-        qsort(all.rows, all.count, sizeof *all.rows, by_key);
+    if (reads.count > 0) {
+        qsort(reads.rows, reads.count, sizeof *reads.rows, by_key);
     }
-    r = check_history(&all, err);
-    return r ? r : add_compares(&all, op, err);
+    r = check_history(&reads, err);
+    return r ? r : add_compares(&reads, op, err);
 }

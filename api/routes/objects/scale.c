@@ -76,11 +76,11 @@ static void write_selector(struct tt_buf *buf, yyjson_mut_val *selector, bool is
 
 /* Returns the dotted field path from a custom resource's definition, or `fallback` if it has
  * none. */
-static const char *place(struct api_request *rq, struct tt_str path, const char *ours)
+static const char *field_path(struct api_request *rq, struct tt_str path, const char *fallback)
 {
     const char *copy =
-        path.len > 1 ? tt_arena_strndup(rq->arena, path.ptr + 1, path.len - 1) : ours;
-    return copy ? copy : ours;
+        path.len > 1 ? tt_arena_strndup(rq->arena, path.ptr + 1, path.len - 1) : fallback;
+    return copy ? copy : fallback;
 }
 
 /* Renders a Scale into the arena. Its resourceVersion is spliced in later, after SCALE_HEAD. */
@@ -94,7 +94,7 @@ static int render(struct api_request *rq, const struct tt_object *object, struct
         write_selector(&selector, tt_json_mut_get(object->root, "spec.selector"),
                        has_plain_selector(rq->kind));
     } else if (paths->selector.len > 1) {
-        tt_buf_str(&selector, tt_json_mut_get_str(object->root, place(rq, paths->selector, "")));
+        tt_buf_str(&selector, tt_json_mut_get_str(object->root, field_path(rq, paths->selector, "")));
     }
     struct tt_buf *buf = &rq->worker->text;
     struct tt_json_writer w;
@@ -112,12 +112,12 @@ static int render(struct api_request *rq, const struct tt_object *object, struct
     tt_json_object_end(&w);
     tt_json_object(&w, "spec");
     tt_json_i64(&w, "replicas",
-                tt_json_mut_get_i64(object->root, place(rq, paths->spec, "spec.replicas"),
+                tt_json_mut_get_i64(object->root, field_path(rq, paths->spec, "spec.replicas"),
                                     rq->kind->schema ? 0 : 1));
     tt_json_object_end(&w);
     tt_json_object(&w, "status");
     tt_json_i64(&w, "replicas",
-                tt_json_mut_get_i64(object->root, place(rq, paths->status, "status.replicas"), 0));
+                tt_json_mut_get_i64(object->root, field_path(rq, paths->status, "status.replicas"), 0));
     tt_json_str(&w, "selector", tt_buf_view(&selector));
     tt_json_object_end(&w);
     tt_json_object_end(&w);
@@ -153,12 +153,12 @@ static int scale_from(struct api_request *rq, struct tt_version *version, struct
 /* ---- writing ---- */
 
 /* On entry *doc is the patch; on return it is the patched Scale. */
-static int patched_scale(struct api_request *rq, const struct api_write *op, struct tt_str present,
+static int patched_scale(struct api_request *rq, const struct api_write *op, struct tt_str current,
                          yyjson_mut_doc **doc, struct tt_err *err)
 {
     yyjson_mut_val *patch = yyjson_mut_doc_get_root(*doc);
     yyjson_mut_doc *scale = NULL;
-    int r = tt_json_parse(rq->arena, present, TT_JSON_DUPLICATES_REFUSE, NULL, &scale, err);
+    int r = tt_json_parse(rq->arena, current, TT_JSON_DUPLICATES_REJECT, NULL, &scale, err);
     if (r) {
         return r;
     }
@@ -171,13 +171,13 @@ static int patched_scale(struct api_request *rq, const struct api_write *op, str
 }
 
 /* Builds the Scale that the client requests. */
-static int wanted_scale(struct api_request *rq, struct api_write *op, struct tt_str present,
+static int desired_scale(struct api_request *rq, struct api_write *op, struct tt_str current,
                         yyjson_mut_val **ret_root, struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_parse(rq->arena, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    int r = tt_json_parse(rq->arena, op->body, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     if (r == TT_OK && rq->verb == TT_VERB_PATCH) {
-        r = patched_scale(rq, op, present, &doc, err);
+        r = patched_scale(rq, op, current, &doc, err);
     }
     if (r == TT_OK) {
         r = api_check_body(rq, "io.k8s.api.autoscaling.v1.Scale", doc, op->validation, err);
@@ -238,7 +238,7 @@ static int set_replicas(struct api_request *rq, struct api_write *op, const stru
         return r;
     }
     if (!causes ||
-        !tt_json_set(object.doc, object.root, place(rq, rq->kind->scale.spec, "spec.replicas"),
+        !tt_json_set(object.doc, object.root, field_path(rq, rq->kind->scale.spec, "spec.replicas"),
                      yyjson_mut_sint(object.doc, replicas))) {
         return api_no_memory(err);
     }
@@ -254,15 +254,15 @@ static int set_replicas(struct api_request *rq, struct api_write *op, const stru
         r = tt_object_validate_update(&object, old, TT_PART_MAIN, causes, err);
     }
     if (r == TT_OK) {
-        r = render(rq, &object, &op->shown, err);
+        r = render(rq, &object, &op->response_text, err);
     }
     if (r) {
         return r;
     }
-    op->shown_splice = sizeof SCALE_HEAD - 1;
+    op->response_splice = sizeof SCALE_HEAD - 1;
     op->action = tt_object_equal(&object, old) ? API_WRITE_NOTHING : API_WRITE_PUT;
     if (op->action == API_WRITE_PUT) {
-        api_write_warn_of_home(rq, &object);
+        api_write_warn_placed(rq, &object);
     }
     return api_write_encode(rq, op, &object, err);
 }
@@ -270,21 +270,21 @@ static int set_replicas(struct api_request *rq, struct api_write *op, const stru
 static int admit_scale(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     struct tt_object old;
-    struct tt_str present = TT_STR("");
-    yyjson_mut_val *wanted = NULL;
+    struct tt_str current = TT_STR("");
+    yyjson_mut_val *desired = NULL;
     int64_t replicas = 0;
     int r = api_write_load(rq, op, &old, err);
     if (r == TT_OK) {
-        r = render(rq, &old, &present, err);
+        r = render(rq, &old, &current, err);
     }
     if (r == TT_OK) {
-        r = wanted_scale(rq, op, present, &wanted, err);
+        r = desired_scale(rq, op, current, &desired, err);
     }
     if (r == TT_OK) {
-        r = check_scale(rq, op, &old, wanted, &replicas, err);
+        r = check_scale(rq, op, &old, desired, &replicas, err);
     }
     r = r ? r : set_replicas(rq, op, &old, replicas, err);
-    return r ? r : api_write_review(rq, op, op->shown, present, err);
+    return r ? r : api_write_review(rq, op, op->response_text, current, err);
 }
 
 static int handle_scale(struct api_request *rq, struct tt_err *err)

@@ -53,7 +53,7 @@ static int validate(struct api_request *rq, const struct tt_object *object,
 }
 
 /* Updates the field managers. `sent` is the metadata.managedFields that the client sent. */
-static int settle_owners(struct api_request *rq, struct api_write *op, struct tt_object *object,
+static int update_managers(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          const struct tt_object *old, yyjson_mut_val *sent, struct tt_err *err)
 {
     struct tt_manager manager;
@@ -68,16 +68,16 @@ static int settle_owners(struct api_request *rq, struct api_write *op, struct tt
 }
 
 /* Adds warnings for an admitted object and selects the write action. */
-static void conclude(struct api_request *rq, struct api_write *op, const struct tt_object *object,
+static void choose_action(struct api_request *rq, struct api_write *op, const struct tt_object *object,
                      const struct tt_object *old)
 {
     bool is_same = tt_object_equal(object, old) && tt_managed_equal(object, old);
     if (part_of(rq) != TT_PART_STATUS) {
-        tt_object_advise(object, tt_admission_wished(&op->admission, object), &rq->warnings);
+        tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
         tt_renames_warn(rq->kind, op->body, &rq->warnings);
     }
     if (part_of(rq) != TT_PART_STATUS && !is_same) {
-        api_write_warn_of_home(rq, object);
+        api_write_warn_placed(rq, object);
     }
     op->action = tt_object_deletion_complete(object) ? API_WRITE_DELETE
                  : is_same                           ? API_WRITE_NOTHING
@@ -97,7 +97,7 @@ static int admit_changed(struct api_request *rq, struct api_write *op, struct tt
         r = tt_admit_prepare(&op->admission, object, old, part_of(rq), err);
     }
     if (r == TT_OK) {
-        r = settle_owners(rq, op, object, old, managed, err);
+        r = update_managers(rq, op, object, old, managed, err);
     }
     if (r == TT_OK) {
         r = tt_admit_grant(&op->admission, object, err);
@@ -110,13 +110,13 @@ static int admit_changed(struct api_request *rq, struct api_write *op, struct tt
         r = validate(rq, object, old, err);
     }
     if (r == TT_OK) {
-        r = tt_admit_reviewed(&op->admission, object, old, part_of(rq), err);
+        r = tt_admit_validate(&op->admission, object, old, part_of(rq), err);
     }
     if (r == TT_OK) {
         r = api_write_encode(rq, op, object, err);
     }
     if (r == TT_OK) {
-        conclude(rq, op, object, old);
+        choose_action(rq, op, object, old);
     }
     return r;
 }
@@ -181,8 +181,8 @@ static int admit_patch(struct api_request *rq, struct api_write *op, struct tt_e
         return r;
     }
     /* A JSON patch may test any field, so it needs the whole object. */
-    bool is_report = part_of(rq) == TT_PART_STATUS && op->patch_type != TT_PATCH_JSON;
-    r = is_report
+    bool is_status_only = part_of(rq) == TT_PART_STATUS && op->patch_type != TT_PATCH_JSON;
+    r = is_status_only
             ? tt_object_without_spec(&old, op->old_revision, &object, err)
             : api_write_stored(rq, tt_version_get(op->admission.version, rq->key), &object, err);
     if (r == TT_OK) {
@@ -202,14 +202,14 @@ static int apply_new(struct api_request *rq, struct api_write *op, struct tt_obj
                        "object was found",
                        TT_STR_ARG(tt_str_head(tt_object_uid(config), 40)));
     }
-    int r = api_write_authorise(rq, op, TT_VERB_CREATE, err);
+    int r = api_write_authorize(rq, op, TT_VERB_CREATE, err);
     if (r == TT_OK) {
         r = tt_managed_create(config, manager, err);
     }
     return r ? r : api_write_new_object(rq, op, config, tt_managed_get(config), err);
 }
 
-static int apply_again(struct api_request *rq, struct api_write *op, struct tt_object *config,
+static int apply_existing(struct api_request *rq, struct api_write *op, struct tt_object *config,
                        const struct tt_manager *manager, struct tt_err *err)
 {
     struct tt_object old;
@@ -232,17 +232,17 @@ static int apply_again(struct api_request *rq, struct api_write *op, struct tt_o
 
 /* Appends the path of the first unknown field, in the wording that Kubernetes uses only for apply.
  * Clients match on it. */
-static void tell_place(struct api_request *rq)
+static void add_unknown_field(struct api_request *rq)
 {
     const struct tt_issues *found = &rq->warnings;
-    if (found->refusal.len == 0 || found->count == 0 ||
+    if (found->rejection.len == 0 || found->count == 0 ||
         found->items[0].kind != TT_ISSUE_UNKNOWN_FIELD) {
         return;
     }
     const char *whole =
         tt_arena_printf(rq->arena, "%.*s: .%.*s: field not declared in schema",
-                        TT_STR_ARG(found->refusal), TT_STR_ARG(found->items[0].field));
-    rq->warnings.refusal = whole != NULL ? tt_str_c(whole) : found->refusal;
+                        TT_STR_ARG(found->rejection), TT_STR_ARG(found->items[0].field));
+    rq->warnings.rejection = whole != NULL ? tt_str_c(whole) : found->rejection;
 }
 
 static int admit_apply(struct api_request *rq, struct api_write *op, struct tt_err *err)
@@ -251,7 +251,7 @@ static int admit_apply(struct api_request *rq, struct api_write *op, struct tt_e
     struct tt_manager manager;
     int r = api_write_decode(rq, op, &config, err);
     if (r != TT_OK) {
-        tell_place(rq);
+        add_unknown_field(rq);
     }
     if (r == TT_OK) {
         r = check_name(rq, &config, err);
@@ -262,8 +262,8 @@ static int admit_apply(struct api_request *rq, struct api_write *op, struct tt_e
     if (r) {
         return r;
     }
-    bool is_there = tt_version_get(op->admission.version, rq->key) != NULL;
-    return (is_there ? apply_again : apply_new)(rq, op, &config, &manager, err);
+    bool exists = tt_version_get(op->admission.version, rq->key) != NULL;
+    return (exists ? apply_existing : apply_new)(rq, op, &config, &manager, err);
 }
 
 static int check_apply(const struct api_request *rq, struct tt_err *err)

@@ -14,15 +14,15 @@
 #include "base/rng.h"
 
 enum {
-    WATCH_HOLD_MIN_MS = 30 * 60 * 1000, /* default timeout: random, 30 to 60 minutes */
-    WATCH_HOLD_MS = 30 * 60 * 1000,
+    WATCH_TIMEOUT_MIN_MS = 30 * 60 * 1000, /* default timeout: random, 30 to 60 minutes */
+    WATCH_JITTER_MS = 30 * 60 * 1000,
     WATCH_TIMEOUT_MAX_S = 24 * 3600,
 };
 
 /* Per-worker state. */
 struct watches {
     struct tt_api_worker *worker;
-    struct tt_watch_hub *hub;     /* owned; holds all of the worker's watches */
+    struct tt_broadcaster *broadcaster;     /* owned; holds all of the worker's watches */
     uv_prepare_t turn;            /* checks for work before the loop blocks */
     uv_idle_t work;               /* runs while watches list or catch up */
     bool working;                 /* `work` is active */
@@ -85,11 +85,11 @@ static uint64_t until_expiry_ms(const struct api_request *rq)
 
 static uint64_t watch_deadline(const struct api_request *rq)
 {
-    uint64_t hold_ms = WATCH_HOLD_MIN_MS + tt_random_u64() % WATCH_HOLD_MS;
+    uint64_t timeout_ms = WATCH_TIMEOUT_MIN_MS + tt_random_u64() % WATCH_JITTER_MS;
     if (rq->query.timeout_s > 0) {
-        hold_ms = tt_u64_min(rq->query.timeout_s, WATCH_TIMEOUT_MAX_S) * 1000;
+        timeout_ms = tt_u64_min(rq->query.timeout_s, WATCH_TIMEOUT_MAX_S) * 1000;
     }
-    return api_now_ms(rq->worker) + tt_u64_min(hold_ms, until_expiry_ms(rq));
+    return api_now_ms(rq->worker) + tt_u64_min(timeout_ms, until_expiry_ms(rq));
 }
 
 static enum tt_watch_form watch_form(const struct api_request *rq)
@@ -128,7 +128,7 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
         .version = version,
         .bookmarks = query->bookmarks,
         .omits_status = query->omit_status_changes,
-        .is_of_many = rq->subject.kind == TT_SUBJECT_AGENT || rq->subject.kind == TT_SUBJECT_SITE,
+        .sparse_bookmarks = rq->subject.kind == TT_SUBJECT_AGENT || rq->subject.kind == TT_SUBJECT_SITE,
         .initial_end_bookmark = query->send_initial_events && query->bookmarks,
         .deadline_ms = watch_deadline(rq),
         .client = rq->subject.impersonator.len > 0 ? rq->subject.impersonator : rq->subject.actor,
@@ -140,7 +140,7 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
     }
     struct watches *watches = api_state(rq->worker, &api_watch_feature);
     struct tt_watch *watch = NULL;
-    int r = tt_watch_start(watches->hub, &config, &watch, err);
+    int r = tt_watch_start(watches->broadcaster, &config, &watch, err);
     if (r == TT_EEXPIRED) {
         tt_err_init(err);
         return TT_FAIL(err, TT_EEXPIRED, "too old resource version: %llu (%llu)",
@@ -195,7 +195,7 @@ static void on_work(uv_idle_t *handle)
 {
     struct watches *watches = handle->data;
     tt_loop_mark(watches->worker->loop, "api watches");
-    if (!tt_watch_hub_work(watches->hub)) {
+    if (!tt_broadcaster_work(watches->broadcaster)) {
         watches->working = false;
         (void)uv_idle_stop(handle); /* always succeeds */
     }
@@ -204,7 +204,7 @@ static void on_work(uv_idle_t *handle)
 static void on_turn(uv_prepare_t *handle)
 {
     struct watches *watches = handle->data;
-    if (!watches->working && tt_watch_hub_has_work(watches->hub)) {
+    if (!watches->working && tt_broadcaster_has_work(watches->broadcaster)) {
         watches->working = true;
         (void)uv_idle_start(&watches->work, on_work); /* fails only without a callback */
     }
@@ -217,7 +217,7 @@ static int open_watches(struct tt_api_worker *worker, void **ret_state, struct t
     uv_loop_t *uv = tt_loop_uv(worker->loop);
     struct watches *watches = TT_NEW(struct watches);
     watches->worker = worker;
-    watches->hub = tt_watch_hub_new(config->store, config->sealer, config->clock, 0);
+    watches->broadcaster = tt_broadcaster_new(config->store, config->sealer, config->clock, 0);
     (void)uv_prepare_init(uv, &watches->turn); /* cannot fail */
     (void)uv_idle_init(uv, &watches->work);    /* cannot fail */
     watches->turn.data = watches;
@@ -232,20 +232,20 @@ static int open_watches(struct tt_api_worker *worker, void **ret_state, struct t
 static void publish_watches(void *state, struct tt_version *version)
 {
     struct watches *watches = state;
-    tt_watch_hub_publish(watches->hub, version);
+    tt_broadcaster_publish(watches->broadcaster, version);
 }
 
 static void tick_watches(void *state, struct tt_version *version)
 {
     struct watches *watches = state;
-    tt_watch_hub_tick(watches->hub, api_now_ms(watches->worker));
-    tt_watch_hub_publish(watches->hub, version); /* even without watches, to keep its position current */
+    tt_broadcaster_tick(watches->broadcaster, api_now_ms(watches->worker));
+    tt_broadcaster_publish(watches->broadcaster, version); /* even without watches, to keep its position current */
 }
 
 static void drain_watches(void *state)
 {
     struct watches *watches = state;
-    tt_watch_hub_close(watches->hub);
+    tt_broadcaster_close(watches->broadcaster);
 }
 
 static void on_handle_closed(uv_handle_t *handle)
@@ -264,7 +264,7 @@ static void close_watches(void *state)
 static void free_watches(void *state)
 {
     struct watches *watches = state;
-    tt_watch_hub_free(watches->hub);
+    tt_broadcaster_free(watches->broadcaster);
     tt_free(watches);
 }
 

@@ -23,10 +23,10 @@ int api_write_conflict(struct api_request *rq, struct tt_err *err)
                    api_object_title(rq, rq->path.name));
 }
 
-void api_write_warn_of_home(struct api_request *rq, const struct tt_object *object)
+void api_write_warn_placed(struct api_request *rq, const struct tt_object *object)
 {
-    yyjson_mut_val *marks = tt_json_mut_get(object->root, "metadata.annotations");
-    if (tt_json_member(marks, TT_STR(TT_PLACED_BY)) != NULL) {
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    if (tt_json_member(annotations, TT_STR(TT_PLACED_BY)) != NULL) {
         tt_issues_add(&rq->warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
                       "%.*s was placed here by another cluster, which will revert this change; remove the annotation " TT_PLACED_BY " to manage it locally",
                       TT_STR_ARG(tt_object_name(object)));
@@ -43,7 +43,7 @@ int api_write_decode(struct api_request *rq, struct api_write *op, struct tt_obj
     return r;
 }
 
-struct tt_str api_write_keep(struct api_request *rq, struct tt_str text)
+struct tt_str api_write_copy_str(struct api_request *rq, struct tt_str text)
 {
     const char *copy = tt_arena_strndup(rq->arena, text.len > 0 ? text.ptr : "", text.len);
     return copy ? tt_str(copy, text.len) : TT_STR("");
@@ -120,16 +120,16 @@ static int respond(struct api_request *rq, const struct api_write *op, struct ap
     return api_respond_object(rq, op->http_status, view, err);
 }
 
-static int answer(struct api_request *rq, struct api_write *op, uint64_t revision,
+static int respond_result(struct api_request *rq, struct api_write *op, uint64_t revision,
                   struct tt_err *err)
 {
-    if (op->answers_status) {
+    if (op->returns_status) {
         api_respond_success(rq, op->http_status, op->name, op->uid);
         return TT_OK;
     }
     struct api_view view = {op->text, op->splice, revision, NULL};
-    if (op->shown.len > 0) {
-        view = (struct api_view){op->shown, op->shown_splice, revision, NULL};
+    if (op->response_text.len > 0) {
+        view = (struct api_view){op->response_text, op->response_splice, revision, NULL};
         return api_respond_object(rq, op->http_status, &view, err); /* not an object of the route's kind */
     }
     return respond(rq, op, &view, err);
@@ -137,7 +137,7 @@ static int answer(struct api_request *rq, struct api_write *op, uint64_t revisio
 
 /* Responds with the change that a keyed request made, read from history. Falls back to the current
  * attempt's result if the history has been compacted. */
-static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
+static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
                         struct tt_err *err)
 {
     struct tt_version *version = tt_store_version(rq->worker->api->config.store);
@@ -146,8 +146,8 @@ static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t r
     int r = TT_OK;
     bool found = revision > 0 && tt_history_seek(version, revision - 1, &cursor, NULL) == TT_OK &&
                  tt_history_next(version, &cursor, &change) && change.revision == revision;
-    if (op->shown.len > 0) {
-        r = answer(rq, op, revision, err);
+    if (op->response_text.len > 0) {
+        r = respond_result(rq, op, revision, err);
     } else if (found && !change.item) {
         api_respond_success(rq, op->http_status, op->name.len > 0 ? op->name : rq->path.name,
                             op->uid);
@@ -161,7 +161,7 @@ static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t r
             r = respond(rq, op, &view, err);
         }
     } else if (op->text.len > 0) {
-        r = answer(rq, op, revision, err);
+        r = respond_result(rq, op, revision, err);
     } else {
         api_respond_success(rq, op->http_status, rq->path.name, op->uid);
     }
@@ -177,7 +177,7 @@ static int answer_keyed(struct api_request *rq, struct api_write *op, uint64_t r
  * also contains everything committed before the request arrived, because the proposal came later in
  * the log, so a rejection is based on up-to-date state. The exception is a store that is installing
  * a snapshot. */
-static int conflict_again(struct api_request *rq, struct api_write *op, struct tt_err *err)
+static int retry_after_conflict(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     rq->worker->metrics.conflicts++;
     if (op->attempts >= API_WRITE_ATTEMPTS) {
@@ -185,12 +185,12 @@ static int conflict_again(struct api_request *rq, struct api_write *op, struct t
     }
     op->confirmed = true;
     struct tt_version *version = tt_store_version(rq->worker->api->config.store);
-    uint64_t present = tt_version_revision(version);
+    uint64_t current = tt_version_revision(version);
     int r = TT_OK;
     if (op->old_revision == 0 && tt_version_get(version, op->key)) {
         op->has_random = false; /* the generated name is taken; generate another */
     }
-    if (present == 0 || present < op->seen_revision) { /* a snapshot is being installed */
+    if (current == 0 || current < op->seen_revision) { /* a snapshot is being installed */
         api_barrier(rq, attempt);
     } else {
         r = attempt(rq, version, err);
@@ -223,15 +223,15 @@ static int proposed(struct api_request *rq, const struct api_outcome *outcome, s
 {
     struct api_write *op = rq->op;
     if (outcome->code == TT_ECONFLICT) {
-        return conflict_again(rq, op, err);
+        return retry_after_conflict(rq, op, err);
     }
     if (outcome->code) {
         return outcome_error(outcome, err);
     }
     if (rq->http->request_key.len > 0) {
-        return answer_keyed(rq, op, outcome->revision_first, err);
+        return respond_keyed(rq, op, outcome->revision_first, err);
     }
-    return answer(rq, op, outcome->revision_first, err);
+    return respond_result(rq, op, outcome->revision_first, err);
 }
 
 static int submit(struct api_request *rq, const struct tt_txn *txn,
@@ -247,12 +247,12 @@ static int submit(struct api_request *rq, const struct tt_txn *txn,
     return r;
 }
 
-static void shorten(struct tt_txn_op *put, const struct tt_admission *admission,
+static void compact_put(struct tt_txn_op *put, const struct tt_admission *admission,
                     const struct tt_version *version)
 {
     for (size_t i = 0; i < admission->compare_count; i++) {
         if (tt_str_eq(admission->compares[i].key, put->key)) {
-            tt_txn_op_shorten(put, &admission->compares[i], version);
+            tt_txn_op_to_edit(put, &admission->compares[i], version);
             return;
         }
     }
@@ -261,9 +261,9 @@ static void shorten(struct tt_txn_op *put, const struct tt_admission *admission,
 static int propose(struct api_request *rq, struct api_write *op, const struct tt_version *version,
                    struct tt_err *err)
 {
-    struct tt_txn_op changes[1 + TT_ADMISSION_ALSO_MAX] = {
+    struct tt_txn_op changes[1 + TT_ADMISSION_EXTRA_OPS_MAX] = {
         {.kind = op->action == API_WRITE_DELETE ? TT_OP_DELETE : TT_OP_PUT, .key = op->key}};
-    memcpy(changes + 1, op->admission.also, sizeof op->admission.also);
+    memcpy(changes + 1, op->admission.extra_ops, sizeof op->admission.extra_ops);
     struct tt_value *value = &changes[0].value;
     if (changes[0].kind == TT_OP_PUT) {
         *value = (struct tt_value){TT_CODEC_JSON, op->splice, TT_STR(""), op->text};
@@ -271,13 +271,13 @@ static int propose(struct api_request *rq, struct api_write *op, const struct tt
         if (r) {
             return r;
         }
-        shorten(&changes[0], &op->admission, version);
+        compact_put(&changes[0], &op->admission, version);
     }
     struct tt_txn txn = {
         .compares = op->admission.compares,
         .compare_count = op->admission.compare_count,
         .ops = changes,
-        .op_count = 1 + op->admission.also_count,
+        .op_count = 1 + op->admission.extra_op_count,
         .actor = rq->subject.actor,
         .impersonator = rq->subject.impersonator,
         .verb = tt_str_c(tt_verb_name(rq->verb)),
@@ -293,19 +293,19 @@ static int probed(struct api_request *rq, const struct api_outcome *outcome, str
 {
     struct api_write *op = rq->op;
     if (outcome->code == TT_OK && outcome->revision_first > 0) {
-        return answer_keyed(rq, op, outcome->revision_first, err);
+        return respond_keyed(rq, op, outcome->revision_first, err);
     }
     if (outcome->code && outcome->code != TT_ECONFLICT) {
         return outcome_error(outcome, err);
     }
-    *err = op->refusal;
-    return op->refusal.code;
+    *err = op->rejection;
+    return op->rejection.code;
 }
 
-static int probe(struct api_request *rq, struct api_write *op, const struct tt_err *refusal,
+static int probe(struct api_request *rq, struct api_write *op, const struct tt_err *rejection,
                  struct tt_err *err)
 {
-    op->refusal = *refusal;
+    op->rejection = *rejection;
     struct tt_str key = rq->key.len > 0 ? rq->key : TT_STR("o/");
     struct tt_compare never = {key, UINT64_MAX};
     struct tt_txn txn = {
@@ -329,7 +329,7 @@ static bool depends_on_state(int code)
            code != TT_EUNAVAILABLE && code != TT_ECORRUPT;
 }
 
-static int refused(struct api_request *rq, struct api_write *op, int code, struct tt_err *err)
+static int on_rejected(struct api_request *rq, struct api_write *op, int code, struct tt_err *err)
 {
     if (!depends_on_state(code)) {
         return code;
@@ -340,8 +340,8 @@ static int refused(struct api_request *rq, struct api_write *op, int code, struc
         return TT_OK;
     }
     if (rq->http->request_key.len > 0 && !api_is_dry_run(rq)) {
-        struct tt_err refusal = *err;
-        return probe(rq, op, &refusal, err);
+        struct tt_err rejection = *err;
+        return probe(rq, op, &rejection, err);
     }
     return code;
 }
@@ -381,10 +381,10 @@ static int check_growth(struct api_request *rq, const struct api_write *op,
                    is_agent ? "a node agent" : "a client", size_max);
 }
 
-static int rely_on_rules(const struct api_request *rq, struct api_write *op, struct tt_err *err)
+static int rely_on_rbac(const struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
-    struct tt_compare rows[API_RULES_ROWS_MAX];
-    size_t count = api_rules_rows(rq, rows);
+    struct tt_compare rows[API_RBAC_ROWS_MAX];
+    size_t count = api_rbac_rows(rq, rows);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         r = tt_admission_compare(&op->admission, rows[i].key, rows[i].mod_revision, err);
@@ -392,27 +392,27 @@ static int rely_on_rules(const struct api_request *rq, struct api_write *op, str
     return r;
 }
 
-int api_write_authorise(struct api_request *rq, struct api_write *op, enum tt_verb verb,
+int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_verb verb,
                         struct tt_err *err)
 {
-    enum tt_verb asked = rq->verb;
+    enum tt_verb original = rq->verb;
     rq->verb = verb;
-    int r = api_authorise(rq, op->admission.version, err);
-    rq->verb = asked;
+    int r = api_authorize(rq, op->admission.version, err);
+    rq->verb = original;
     op->admission.grant = rq->grant;
-    return r ? r : rely_on_rules(rq, op, err);
+    return r ? r : rely_on_rbac(rq, op, err);
 }
 
 /* Authorizes and admits the write against `version`. Returns TT_EPENDING if webhooks must be called
  * first. */
-static int judge(struct api_request *rq, struct api_write *op, struct tt_version *version,
+static int run_admission(struct api_request *rq, struct api_write *op, struct tt_version *version,
                  struct tt_err *err)
 {
     int r = api_reviews_begin(rq, version, &op->admission.reviews, err);
-    if (r == TT_OK && (rq->subject.kind == TT_SUBJECT_AGENT || rq->by_rules)) {
-        r = api_authorise(rq, version, err); /* use the permissions of this version */
+    if (r == TT_OK && (rq->subject.kind == TT_SUBJECT_AGENT || rq->uses_rbac)) {
+        r = api_authorize(rq, version, err); /* use the permissions of this version */
         op->admission.grant = rq->grant;
-        r = r ? r : rely_on_rules(rq, op, err);
+        r = r ? r : rely_on_rbac(rq, op, err);
     }
     if (r == TT_OK && op->admission.reviews != NULL) {
         op->admission.reviews->is_dry_run |= op->delete_options.dry_run;
@@ -424,7 +424,7 @@ static int judge(struct api_request *rq, struct api_write *op, struct tt_version
         r = check_growth(rq, op, version, err);
     }
     if (r == TT_OK && rq->query.planned_at > 0) {
-        r = api_write_hold_plan(rq, op, version, err);
+        r = api_write_check_plan(rq, op, version, err);
     }
     return r;
 }
@@ -433,20 +433,20 @@ static int decide(struct api_request *rq, struct tt_version *version, struct tt_
 {
     struct api_write *op = rq->op;
     op->admission.version = version;
-    op->admission.rbac = api_rules_of(rq->worker);
+    op->admission.rbac = api_rbac_index(rq->worker);
     op->seen_revision = tt_version_revision(version);
     op->admission.compare_count = 0;
-    op->admission.also_count = 0;
+    op->admission.extra_op_count = 0;
     tt_issues_init(&rq->warnings, rq->arena);
     rq->causes = NULL;
-    int r = judge(rq, op, version, err);
+    int r = run_admission(rq, op, version, err);
     op->admission.version = NULL;
     if (r == TT_EPENDING) {
-        return api_reviews_ask(rq, attempt, err);
+        return api_reviews_send(rq, attempt, err);
     }
     if (r) {
-        api_reviews_tell(rq);
-        return refused(rq, op, r, err);
+        api_reviews_set_message(rq);
+        return on_rejected(rq, op, r, err);
     }
     bool dry_run = api_is_dry_run(rq) || op->delete_options.dry_run;
     if (op->action != API_WRITE_NOTHING && !dry_run) {
@@ -457,14 +457,14 @@ static int decide(struct api_request *rq, struct tt_version *version, struct tt_
         api_barrier(rq, attempt);
         return TT_OK;
     }
-    return answer(rq, op, op->old_revision, err);
+    return respond_result(rq, op, op->old_revision, err);
 }
 
 /* Runs one attempt. Its documents use the worker's scratch arena, which is warm in the cache, so a
  * request holds little memory while it waits for the commit. */
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    if (api_rules_wait(rq, version, attempt)) {
+    if (api_rbac_wait(rq, version, attempt)) {
         return TT_OK;
     }
     tt_arena_reset(rq->worker->scratch);
@@ -482,8 +482,8 @@ int api_write_new(struct api_request *rq, struct api_write **ret_op, struct tt_e
     if (!op) {
         return api_no_memory(err);
     }
-    memset(op, 0, offsetof(struct api_write, refusal));
-    tt_err_init(&op->refusal);
+    memset(op, 0, offsetof(struct api_write, rejection));
+    tt_err_init(&op->rejection);
     if (!tt_field_validation_parse(rq->query.field_validation, &op->validation)) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "fieldValidation: Unsupported value: \"%.*s\": supported values: "

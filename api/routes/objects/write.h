@@ -39,12 +39,12 @@ struct api_write {
     struct tt_str key;             /* of the row written; in the arena */
     struct tt_str text;            /* the object's JSON without resourceVersion; in the arena */
     uint32_t splice;               /* offset of resourceVersion in text */
-    struct tt_str shown;           /* response instead of text (a Scale), or "" */
-    uint32_t shown_splice;         /* offset of resourceVersion in response_text */
+    struct tt_str response_text;           /* response instead of text (a Scale), or "" */
+    uint32_t response_splice;         /* offset of resourceVersion in response_text */
     uint64_t old_revision;         /* of the existing row; 0 if absent */
     struct tt_str name, uid;       /* of a deleted object, for the Status */
     int http_status;               /* on success: 200 or 201 */
-    bool answers_status;           /* respond with a Status instead of the object */
+    bool returns_status;           /* respond with a Status instead of the object */
     bool is_system;                /* the server, not the client, produces the content */
     bool confirmed;                /* the version is known to be up to date */
     uint64_t seen_revision;        /* version of the latest attempt */
@@ -57,7 +57,7 @@ struct api_write {
     enum tt_field_validation validation;     /* handling of unknown fields */
     struct tt_delete_options delete_options; /* set only for a deletion or eviction */
     enum tt_patch_type patch_type;           /* set only for a patch */
-    struct tt_err refusal; /* saved while probing for an earlier result */
+    struct tt_err rejection; /* saved while probing for an earlier result */
 };
 /* Allocates the write operation (rq->op) and reads its options from the query. */
 int api_write_new(struct api_request *rq, struct api_write **ret_op,
@@ -79,7 +79,7 @@ int api_write_decode(struct api_request *rq, struct api_write *op, struct tt_obj
 int api_write_stored(struct api_request *rq, const struct tt_item *item,
                      struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 /* Copies `text` into the request's arena. Returns "" if the arena is full. */
-struct tt_str api_write_keep(struct api_request *rq, struct tt_str text);
+struct tt_str api_write_copy_str(struct api_request *rq, struct tt_str text);
 /* Loads the stored object without its resourceVersion, sets op->old_revision and adds a compare for
  * its row. Returns TT_ENOTFOUND if it does not exist. */
 int api_write_load(struct api_request *rq, struct api_write *op, struct tt_object *ret_old,
@@ -91,7 +91,7 @@ int api_write_encode(struct api_request *rq, struct api_write *op, const struct 
 int api_patch_type(struct api_request *rq, enum tt_patch_type *ret_type,
                    struct tt_err *err) TT_MUST_USE;
 /* Authorizes the request for an additional verb, and adds compares for the granting rows. */
-int api_write_authorise(struct api_request *rq, struct api_write *op, enum tt_verb verb,
+int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_verb verb,
                         struct tt_err *err) TT_MUST_USE;
 /* Determines the field manager for metadata.managedFields: the fieldManager parameter, or else the
  * user's name. */
@@ -103,7 +103,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
                          yyjson_mut_val *managed, struct tt_err *err) TT_MUST_USE;
 /* Enforces ?plannedAt=: fails if an object that the saved plan read has changed, and adds compares
  * for those objects (planned.c). */
-int api_write_hold_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
+int api_write_check_plan(struct api_request *rq, struct api_write *op, struct tt_version *version,
                         struct tt_err *err) TT_MUST_USE;
 /* Generates a uid for an additional object of the same write. */
 void api_write_new_uid(struct api_request *rq, char ret_uid[TT_UUID_TEXT_SIZE]);
@@ -113,7 +113,7 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
                      struct tt_str old, struct tt_err *err) TT_MUST_USE;
 /* Adds a warning if the object was placed here by a hub, which will revert the change or
  * deletion. */
-void api_write_warn_of_home(struct api_request *rq, const struct tt_object *object);
+void api_write_warn_placed(struct api_request *rq, const struct tt_object *object);
 /* Returns a 409 with the conflict message of Kubernetes. */
 int api_write_conflict(struct api_request *rq, struct tt_err *err);
 

@@ -12,7 +12,7 @@ enum { SUFFIX_SIZE = 5 };
 
 /* Uses the alphabet of Kubernetes' generated names, which omits vowels and confusable
  * characters. */
-static void make_suffix(uint64_t random, char out[SUFFIX_SIZE + 1])
+static void format_suffix(uint64_t random, char out[SUFFIX_SIZE + 1])
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     for (unsigned i = 0; i < SUFFIX_SIZE; i++) {
@@ -23,7 +23,7 @@ static void make_suffix(uint64_t random, char out[SUFFIX_SIZE + 1])
 }
 
 /* Formats random bytes as a version 4 UUID (RFC 9562). */
-static void make_uid(const uint8_t random[16], char out[TT_UUID_TEXT_SIZE])
+static void format_uid(const uint8_t random[16], char out[TT_UUID_TEXT_SIZE])
 {
     uint8_t bytes[16];
     char hex[33];
@@ -46,7 +46,7 @@ void api_write_new_uid(struct api_request *rq, char ret_uid[TT_UUID_TEXT_SIZE])
 {
     uint8_t random[16];
     api_worker_random(rq->worker, random, sizeof random);
-    make_uid(random, ret_uid);
+    format_uid(random, ret_uid);
 }
 
 static int admit(struct api_request *rq, struct api_write *op, struct tt_object *object,
@@ -59,9 +59,9 @@ static int admit(struct api_request *rq, struct api_write *op, struct tt_object 
         api_worker_random(rq->worker, op->random, sizeof op->random);
         op->has_random = true;
     }
-    make_uid(op->random, uid);
+    format_uid(op->random, uid);
     memcpy(&random, op->random + sizeof op->random - sizeof random, sizeof random);
-    make_suffix(random, suffix);
+    format_suffix(random, suffix);
     const struct tt_object_create params = {
         .ns = rq->path.ns, .now_ms = op->admission.now_ms, .uid = uid, .name_suffix = suffix};
     op->admission.causes = api_request_causes(rq);
@@ -69,7 +69,7 @@ static int admit(struct api_request *rq, struct api_write *op, struct tt_object 
         return api_no_memory(err);
     }
     int r = tt_admit_create(&op->admission, object, &params, err);
-    rq->status_name = api_write_keep(rq, tt_object_name(object));
+    rq->status_name = api_write_copy_str(rq, tt_object_name(object));
     rq->missing_ns = op->admission.missing_ns; /* a 404 then names the Namespace */
     return r;
 }
@@ -93,7 +93,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
         return TT_FAIL(err, TT_EEXISTS, "%s already exists",
                        api_object_title(rq, tt_object_name(object)));
     }
-    tt_object_advise(object, tt_admission_wished(&op->admission, object), &rq->warnings);
+    tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
     tt_renames_warn(rq->kind, op->body, &rq->warnings);
     op->action = API_WRITE_PUT;
     op->name = rq->status_name;
@@ -113,9 +113,9 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
         return TT_OK;
     }
     TT_ASSERT(sub != NULL);
-    int r = tt_json_parse(scratch, body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+    int r = tt_json_parse(scratch, body, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     if (r == TT_OK && old.len > 0) {
-        r = tt_json_parse(scratch, old, TT_JSON_DUPLICATES_REFUSE, NULL, &old_doc, err);
+        r = tt_json_parse(scratch, old, TT_JSON_DUPLICATES_REJECT, NULL, &old_doc, err);
     }
     const char *version = tt_arena_printf(scratch, "%.*s%s%.*s", TT_STR_ARG(sub->group),
                                           sub->group.len > 0 ? "/" : "", TT_STR_ARG(sub->version));
@@ -130,5 +130,5 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
                                .doc = doc,
                                .object = yyjson_mut_doc_get_root(doc),
                                .old = yyjson_mut_doc_get_root(old_doc)};
-    return r ? r : tt_review_act(&op->admission, &review, err);
+    return r ? r : tt_review_readonly(&op->admission, &review, err);
 }

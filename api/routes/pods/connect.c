@@ -4,12 +4,12 @@
 
 #include "lib/http/uri.h"
 
-enum member_type { TEXT, FLAG, TEXTS, NUMBERS };
+enum member_type { TEXT, FLAG, STRINGS, NUMBERS };
 static const struct {
     const char *name;      /* of both the query parameter and the field */
     enum member_type type;
 } members[] = {{"stdin", FLAG},     {"stdout", FLAG},   {"stderr", FLAG},   {"tty", FLAG},
-               {"container", TEXT}, {"command", TEXTS}, {"ports", NUMBERS}, {"path", TEXT}};
+               {"container", TEXT}, {"command", STRINGS}, {"ports", NUMBERS}, {"path", TEXT}};
 
 static yyjson_mut_val *list_of(yyjson_mut_doc *doc, yyjson_mut_val *options, struct tt_str name)
 {
@@ -33,7 +33,7 @@ static bool put(yyjson_mut_doc *doc, yyjson_mut_val *options, const struct tt_qu
         return tt_json_put(doc, options, param->name,
                            yyjson_mut_bool(doc, tt_str_eq_c(param->value, "true") ||
                                                     tt_str_eq_c(param->value, "1")));
-    case TEXTS:
+    case STRINGS:
         list = list_of(doc, options, param->name);
         return list != NULL &&
                yyjson_mut_arr_add_strncpy(doc, list, param->value.ptr, param->value.len);
@@ -72,7 +72,7 @@ int api_connect_review(struct api_request *rq, struct tt_version *version, struc
         return api_no_memory(err);
     }
     /* A proxied request's query belongs to the backend. */
-    int r = rq->path.is_passed_on ? TT_OK : read_options(rq, doc, options, err);
+    int r = rq->path.is_proxied ? TT_OK : read_options(rq, doc, options, err);
     if (r == TT_OK && rq->path.rest.len > 0 &&
         !tt_json_put_str(doc, options, TT_STR("path"), rq->path.rest)) {
         return api_no_memory(err);
@@ -86,5 +86,5 @@ int api_connect_review(struct api_request *rq, struct tt_version *version, struc
                                .body_version = rq->kind->api_version,
                                .doc = doc,
                                .object = options};
-    return r ? r : api_reviews_act(rq, version, &review, err);
+    return r ? r : api_reviews_connect(rq, version, &review, err);
 }

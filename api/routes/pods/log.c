@@ -19,10 +19,10 @@
 enum {
     AGENTS_MAX = 256,
     AGENT_IDLE_MS = 60000,
-    HELD_MAX = 4 << 20,        /* bytes per slow client; a paused agent sends less */
-    HELD_ALL_MAX = 64 << 20,   /* bytes per worker */
+    BUFFER_MAX = 4 << 20,        /* bytes per slow client; a paused agent sends less */
+    WORKER_BUFFER_MAX = 64 << 20,   /* bytes per worker */
     PAUSE_SIZE = 1 << 20,      /* buffered bytes at which the agent is paused */
-    PAUSE_ALL_SIZE = 32 << 20, /* per-worker bytes at which every agent is paused */
+    WORKER_PAUSE_SIZE = 32 << 20, /* per-worker bytes at which every agent is paused */
     CALL_TIMEOUT_MS = 600000,  /* without follow; allows for slow clients */
 };
 
@@ -31,14 +31,14 @@ struct agents {
     struct tt_api_worker *worker;
     struct tt_list all;           /* struct agent, by link */
     uint32_t count;               /* at most AGENTS_MAX */
-    size_t held;                  /* total bytes in all log_call.buffered */
+    size_t buffered;                  /* total bytes in all log_call.buffered */
 };
 /* The HTTP client for one node. */
 struct agent {
     struct tt_list link;           /* in agents->all */
     struct agents *agents;
     struct tt_http_client *client; /* owned; closing it frees this struct */
-    struct tt_agent_place place;   /* address and expected identity */
+    struct tt_agent_endpoint endpoint;   /* address and expected identity */
     uint64_t used_ms;              /* monotonic */
     uint32_t calls;                /* in progress */
 };
@@ -49,7 +49,7 @@ struct log_call {
     struct agents *agents;    /* borrowed from the worker */
     struct api_request *rq;   /* NULL after the client disconnects */
     struct tt_buf path;       /* storage for call.path */
-    struct tt_buf held;       /* not yet sent to the client, or the agent's error */
+    struct tt_buf buffered;       /* not yet sent to the client, or the agent's error */
     bool is_socket;           /* send as WebSocket messages */
     bool streaming;           /* the response has started */
     bool done;                /* the agent's response is complete */
@@ -72,24 +72,24 @@ static void agent_close(struct agent *agent)
     tt_http_client_close(agent->client, agent_closed, agent);
 }
 
-static struct agent *agent_find(struct agents *agents, const struct tt_agent_place *place)
+static struct agent *agent_find(struct agents *agents, const struct tt_agent_endpoint *endpoint)
 {
     for (struct tt_list *node = agents->all.next; node != &agents->all; node = node->next) {
         struct agent *agent = TT_CONTAINER_OF(node, struct agent, link);
-        if (agent->place.port == place->port && strcmp(agent->place.node, place->node) == 0 &&
-            strcmp(agent->place.host, place->host) == 0) {
+        if (agent->endpoint.port == endpoint->port && strcmp(agent->endpoint.node, endpoint->node) == 0 &&
+            strcmp(agent->endpoint.host, endpoint->host) == 0) {
             return agent;
         }
     }
     return NULL;
 }
 
-static int agent_get(struct api_request *rq, const struct tt_agent_place *place,
+static int agent_get(struct api_request *rq, const struct tt_agent_endpoint *endpoint,
                      struct agent **ret_agent, struct tt_err *err)
 {
     struct tt_api_worker *worker = rq->worker;
     struct agents *agents = api_state(worker, &api_log_feature);
-    struct agent *agent = agent_find(agents, place);
+    struct agent *agent = agent_find(agents, endpoint);
     if (agent) {
         *ret_agent = agent;
         return TT_OK;
@@ -98,17 +98,17 @@ static int agent_get(struct api_request *rq, const struct tt_agent_place *place,
         return TT_FAIL(err, TT_EBUSY, "log requests are open to too many nodes");
     }
     char uri[TT_AGENT_HOST_SIZE];
-    int r = tt_agent_place_identity(rq->worker->api->config.cluster_name, place, uri, err);
+    int r = tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, endpoint, uri, err);
     if (r) {
         return r;
     }
     agent = TT_NEW(struct agent);
-    agent->place = *place;
+    agent->endpoint = *endpoint;
     agent->agents = agents;
     struct tt_http_client_config config = {.loop = worker->loop,
                                            .tls = worker->api->config.client_tls,
-                                           .host = agent->place.host,
-                                           .port = agent->place.port,
+                                           .host = agent->endpoint.host,
+                                           .port = agent->endpoint.port,
                                            .server_name = uri,
                                            .idle_timeout_ms = AGENT_IDLE_MS};
     r = tt_http_client_new(&config, &agent->client, err);
@@ -125,19 +125,19 @@ static int agent_get(struct api_request *rq, const struct tt_agent_place *place,
 
 /* ---- streaming ---- */
 
-static void forget_held(struct log_call *log)
+static void clear_buffer(struct log_call *log)
 {
-    TT_ASSERT(log->agents->held >= log->held.len);
-    log->agents->held -= log->held.len;
-    tt_buf_reset(&log->held);
+    TT_ASSERT(log->agents->buffered >= log->buffered.len);
+    log->agents->buffered -= log->buffered.len;
+    tt_buf_reset(&log->buffered);
 }
 
 static void log_free(struct log_call *log)
 {
-    forget_held(log);
+    clear_buffer(log);
     tt_http_call_fini(&log->call);
     tt_buf_fini(&log->path);
-    tt_buf_fini(&log->held);
+    tt_buf_fini(&log->buffered);
     tt_free(log);
 }
 
@@ -159,12 +159,12 @@ static void log_cleanup(struct api_request *rq)
 /* Writes the buffered bytes. On TT_EBUSY, nothing was written. */
 static int log_write(const struct log_call *log)
 {
-    struct tt_http_part part = {.bytes = tt_buf_view(&log->held)};
+    struct tt_http_part part = {.bytes = tt_buf_view(&log->buffered)};
     if (!log->is_socket) {
         return tt_http_stream_write(log->rq->ex, &part, 1);
     }
     TT_AUTO_BUF struct tt_buf message;
-    tt_buf_init(&message, HELD_MAX + 16);
+    tt_buf_init(&message, BUFFER_MAX + 16);
     tt_websocket_put(&message, TT_WEBSOCKET_BINARY, TT_STR(""), part.bytes);
     part.bytes = tt_buf_view(&message);
     return tt_http_stream_write(log->rq->ex, &part, 1);
@@ -186,14 +186,14 @@ static void log_flush(struct log_call *log)
     if (!rq || !log->streaming) {
         return;
     }
-    if (log->held.len > 0) {
+    if (log->buffered.len > 0) {
         if (log_write(log) == TT_EBUSY) {
-            if (log->held.len >= PAUSE_SIZE || log->agents->held >= PAUSE_ALL_SIZE) {
+            if (log->buffered.len >= PAUSE_SIZE || log->agents->buffered >= WORKER_PAUSE_SIZE) {
                 tt_http_call_pause(&log->call, true);
             }
             return;
         }
-        forget_held(log);
+        clear_buffer(log);
     }
     if (log->call.is_paused) {
         tt_http_call_pause(&log->call, false);
@@ -256,17 +256,17 @@ static void log_data(struct tt_http_call *call, struct tt_str bytes)
 {
     struct log_call *log = call->ctx;
     struct agents *agents = log->agents;
-    size_t before = log->held.len;
+    size_t before = log->buffered.len;
     if (!log->rq) {
         return;
     }
-    tt_buf_str(&log->held, bytes);
-    agents->held += log->held.len - before;
-    if (tt_buf_ok(&log->held)) {
+    tt_buf_str(&log->buffered, bytes);
+    agents->buffered += log->buffered.len - before;
+    if (tt_buf_ok(&log->buffered)) {
         log_flush(log);
     }
-    bool is_too_much = log->held.len > 0 && agents->held > HELD_ALL_MAX;
-    if (!log->rq || (tt_buf_ok(&log->held) && !is_too_much)) {
+    bool is_over_limit = log->buffered.len > 0 && agents->buffered > WORKER_BUFFER_MAX;
+    if (!log->rq || (tt_buf_ok(&log->buffered) && !is_over_limit)) {
         return;
     }
     struct api_request *rq = log->rq;
@@ -279,7 +279,7 @@ static void log_data(struct tt_http_call *call, struct tt_str bytes)
 }
 
 /* Fails the request with the agent's error, when the agent did not respond with 200. */
-static void log_refused(struct log_call *log, const struct tt_err *cause)
+static void log_failed(struct log_call *log, const struct tt_err *cause)
 {
     struct api_request *rq = log->rq;
     struct tt_err err;
@@ -289,11 +289,11 @@ static void log_refused(struct log_call *log, const struct tt_err *cause)
         char text[512];
         (void)tt_err_format(cause, text, sizeof text); /* truncation is harmless */
         (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the agent of node %s cannot be reached: %s",
-                      log->agent->place.node, text);
+                      log->agent->endpoint.node, text);
     } else {
         int code = status == 404 ? TT_ENOTFOUND : status == 400 ? TT_EBADREQUEST : TT_EUNAVAILABLE;
-        (void)TT_FAIL(&err, code, "%.*s", (int)(log->held.len > 200 ? 200 : log->held.len),
-                      log->held.ptr ? log->held.ptr : "");
+        (void)TT_FAIL(&err, code, "%.*s", (int)(log->buffered.len > 200 ? 200 : log->buffered.len),
+                      log->buffered.ptr ? log->buffered.ptr : "");
     }
     rq->op = NULL;
     log->rq = NULL;
@@ -306,7 +306,7 @@ static void log_done(struct tt_http_call *call, const struct tt_err *err)
     log->agent->calls--;
     log->agent->used_ms = api_now_ms(log->agent->agents->worker);
     if (log->rq && !log->streaming) {
-        log_refused(log, err);
+        log_failed(log, err);
     } else if (log->rq && err) {
         struct api_request *rq = log->rq;
         rq->op = NULL;
@@ -332,7 +332,7 @@ static int start_call(struct api_request *rq, struct agent *agent, struct tt_str
     log->rq = rq;
     log->is_socket = rq->http->upgrade.len > 0;
     tt_buf_init(&log->path, 8192);
-    tt_buf_init(&log->held, HELD_MAX);
+    tt_buf_init(&log->buffered, BUFFER_MAX);
     api_log_path(&rq->query, rq->path.ns, rq->path.name, container, &log->path);
     log->call.method = "GET";
     log->call.path = tt_buf_view(&log->path);
@@ -357,12 +357,12 @@ static int start_call(struct api_request *rq, struct agent *agent, struct tt_str
 static int log_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct tt_str container = TT_STR_NONE;
-    struct tt_agent_place place;
+    struct tt_agent_endpoint endpoint;
     struct agent *agent = NULL;
     yyjson_val *pod = NULL;
-    int r = api_pod_place(rq, version, &pod, &place, err);
+    int r = api_pod_agent(rq, version, &pod, &endpoint, err);
     r = r ? r : api_pod_container(rq, pod, &container, err);
-    r = r ? r : agent_get(rq, &place, &agent, err);
+    r = r ? r : agent_get(rq, &endpoint, &agent, err);
     return r ? r : start_call(rq, agent, container, err);
 }
 

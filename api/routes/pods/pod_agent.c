@@ -17,21 +17,21 @@ static bool has_container(yyjson_val *pod, const char *list, struct tt_str name)
 int api_pod_container(struct api_request *rq, yyjson_val *pod, struct tt_str *ret_name,
                       struct tt_err *err)
 {
-    struct tt_str wanted = rq->query.container;
+    struct tt_str requested = rq->query.container;
     yyjson_val *containers = tt_json_get(pod, "spec.containers");
-    if (wanted.len == 0 && yyjson_arr_size(containers) == 1) {
+    if (requested.len == 0 && yyjson_arr_size(containers) == 1) {
         *ret_name = tt_json_get_str(yyjson_arr_get_first(containers), "name");
         return TT_OK;
     }
-    if (wanted.len > 0 && (has_container(pod, "spec.containers", wanted) ||
-                           has_container(pod, "spec.initContainers", wanted) ||
-                           has_container(pod, "spec.ephemeralContainers", wanted))) {
-        *ret_name = wanted;
+    if (requested.len > 0 && (has_container(pod, "spec.containers", requested) ||
+                           has_container(pod, "spec.initContainers", requested) ||
+                           has_container(pod, "spec.ephemeralContainers", requested))) {
+        *ret_name = requested;
         return TT_OK;
     }
-    if (wanted.len > 0) {
+    if (requested.len > 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "container %.*s is not valid for pod %.*s",
-                       TT_STR_ARG(wanted), TT_STR_ARG(rq->path.name));
+                       TT_STR_ARG(requested), TT_STR_ARG(rq->path.name));
     }
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
@@ -47,8 +47,8 @@ int api_pod_container(struct api_request *rq, yyjson_val *pod, struct tt_str *re
                    TT_STR_ARG(rq->path.name), (int)buf->len, buf->ptr ? buf->ptr : "");
 }
 
-int api_pod_place(struct api_request *rq, struct tt_version *version, yyjson_val **ret_pod,
-                  struct tt_agent_place *ret_place, struct tt_err *err)
+int api_pod_agent(struct api_request *rq, struct tt_version *version, yyjson_val **ret_pod,
+                  struct tt_agent_endpoint *ret_endpoint, struct tt_err *err)
 {
     const struct tt_item *item = tt_version_get(version, rq->key);
     yyjson_doc *doc = NULL;
@@ -61,5 +61,5 @@ int api_pod_place(struct api_request *rq, struct tt_version *version, yyjson_val
     }
     yyjson_val *pod = yyjson_doc_get_root(doc);
     *ret_pod = pod;
-    return tt_agent_place_find(version, rq->arena, pod, ret_place, err);
+    return tt_agent_endpoint_find(version, rq->arena, pod, ret_endpoint, err);
 }

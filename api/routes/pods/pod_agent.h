@@ -11,8 +11,8 @@
 #include "api/serve/worker.h"
 
 /* Looks up the pod that the request names, and the endpoint of its agent. */
-int api_pod_place(struct api_request *rq, struct tt_version *version, yyjson_val **ret_pod,
-                  struct tt_agent_place *ret_place, struct tt_err *err) TT_MUST_USE;
+int api_pod_agent(struct api_request *rq, struct tt_version *version, yyjson_val **ret_pod,
+                  struct tt_agent_endpoint *ret_endpoint, struct tt_err *err) TT_MUST_USE;
 /* Returns the container named in the query, or the pod's only container. */
 int api_pod_container(struct api_request *rq, yyjson_val *pod, struct tt_str *ret_name,
                       struct tt_err *err) TT_MUST_USE;

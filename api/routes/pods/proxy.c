@@ -18,53 +18,53 @@
 
 enum {
     HEAD_MAX = 64 << 10,
-    HELD_MAX = 1 << 20,
+    BUFFER_MAX = 1 << 20,
     HEADERS_MAX = 20,
-    PIECE_MAX = 64 << 10,
-    TLS_MORE = 128 << 10, /* generous allowance for TLS overhead */
+    CHUNK_MAX = 64 << 10,
+    TLS_OVERHEAD = 128 << 10, /* generous allowance for TLS overhead */
 };
 
 /* One proxied request. If the client disconnects, it lives until its tunnel is closed. */
-struct passage {
+struct proxy {
     struct api_request *rq;            /* NULL after the response or a disconnect */
     struct tt_http_tunnel *tunnel;     /* frees itself; NULL once closed */
     struct tt_http_response *response; /* owned; parses the pod's response */
     struct tt_buf head;                /* request head; with TLS, the whole request */
     struct tt_str rest;                /* unsent part of rq's body; empty with TLS */
     struct tt_tls_pipe *tls;           /* owned; NULL for plaintext */
-    struct tt_buf sealed;              /* TLS output to send */
-    size_t sealed_sent;                /* bytes of ciphertext already sent */
+    struct tt_buf ciphertext;              /* TLS output to send */
+    size_t ciphertext_sent;                /* bytes of ciphertext already sent */
     struct proxy_links links;          /* link rewriter for HTML */
-    struct tt_buf held;                /* response bytes not yet sent to the client */
+    struct tt_buf buffered;                /* response bytes not yet sent to the client */
     bool is_streaming;                 /* the response has started */
     bool is_complete;                  /* the response is complete */
 };
 
-static void passage_free(struct passage *passage)
+static void proxy_free(struct proxy *proxy)
 {
-    tt_http_response_free(passage->response);
-    tt_tls_pipe_free(passage->tls);
-    tt_buf_fini(&passage->sealed);
-    tt_buf_fini(&passage->head);
-    tt_buf_fini(&passage->held);
-    tt_free(passage);
+    tt_http_response_free(proxy->response);
+    tt_tls_pipe_free(proxy->tls);
+    tt_buf_fini(&proxy->ciphertext);
+    tt_buf_fini(&proxy->head);
+    tt_buf_fini(&proxy->buffered);
+    tt_free(proxy);
 }
 
 /* Detaches the call from its request, and closes or frees it. */
-static void leave(struct passage *passage)
+static void detach(struct proxy *proxy)
 {
-    passage->rq = NULL;
-    if (passage->tunnel) {
-        tt_http_tunnel_close(passage->tunnel);
+    proxy->rq = NULL;
+    if (proxy->tunnel) {
+        tt_http_tunnel_close(proxy->tunnel);
     } else {
-        passage_free(passage);
+        proxy_free(proxy);
     }
 }
 
 static void proxy_cleanup(struct api_request *rq)
 {
     if (rq->op) {
-        leave(TT_TAKE(rq->op));
+        detach(TT_TAKE(rq->op));
     }
 }
 
@@ -72,15 +72,15 @@ static void proxy_cleanup(struct api_request *rq)
 
 /* Sends the buffered bytes, and ends the stream if the response is complete. Returns false if the
  * client must drain first. */
-static bool flush(struct passage *passage)
+static bool flush(struct proxy *proxy)
 {
-    struct api_request *rq = passage->rq;
-    const struct tt_http_part part = {.bytes = tt_buf_view(&passage->held)};
+    struct api_request *rq = proxy->rq;
+    const struct tt_http_part part = {.bytes = tt_buf_view(&proxy->buffered)};
     if (part.bytes.len > 0 && tt_http_stream_write(rq->ex, &part, 1) != TT_OK) {
         return false;
     }
-    tt_buf_reset(&passage->held);
-    if (passage->is_complete) {
+    tt_buf_reset(&proxy->buffered);
+    if (proxy->is_complete) {
         api_stream_end(rq);
     }
     return true;
@@ -90,15 +90,15 @@ static void client_drained(void *ctx, struct tt_http_exchange *ex)
 {
     (void)ctx;
     const struct api_request *rq = tt_http_user(ex);
-    struct passage *passage = rq->op;
-    bool ends = passage && passage->is_complete; /* this flush then frees the call */
-    if (passage && flush(passage) && !ends && passage->tunnel) {
-        tt_http_tunnel_pause(passage->tunnel, false);
+    struct proxy *proxy = rq->op;
+    bool ends = proxy && proxy->is_complete; /* this flush then frees the call */
+    if (proxy && flush(proxy) && !ends && proxy->tunnel) {
+        tt_http_tunnel_pause(proxy->tunnel, false);
     }
 }
 
 /* Excludes hop-by-hop headers and those that the proxy sets itself. */
-static bool goes_on(struct tt_str name)
+static bool is_forwarded_header(struct tt_str name)
 {
     static const char *const own[] = {"connection",        "keep-alive", "proxy-connection",
                                       "transfer-encoding", "upgrade",    "content-length",
@@ -119,142 +119,142 @@ static struct tt_str root_of(const struct api_request *rq)
 }
 
 /* Enables link rewriting for HTML responses only. */
-static void look_for_page(struct passage *passage, const struct tt_http_header *header)
+static void detect_html(struct proxy *proxy, const struct tt_http_header *header)
 {
     bool is_type = tt_str_eq_c(header->name, "content-type");
     struct tt_str rest = header->value;
     struct tt_str type = TT_STR("");
     if (is_type && tt_str_cut(&rest, ';', &type) &&
         tt_str_eq_nocase(tt_str_trim(type), TT_STR("text/html"))) {
-        proxy_links_init(&passage->links, root_of(passage->rq));
+        proxy_links_init(&proxy->links, root_of(proxy->rq));
     }
 }
 
 /* Adds the proxy prefix to a root-relative redirect. */
-static struct tt_http_header redirected(const struct passage *passage, struct tt_http_header header)
+static struct tt_http_header rewrite_location(const struct proxy *proxy, struct tt_http_header header)
 {
     struct proxy_links links;
-    proxy_links_init(&links, root_of(passage->rq));
-    if (tt_str_eq_c(header.name, "location") && proxy_links_need(&links, header.value)) {
-        const char *text = tt_arena_printf(passage->rq->arena, "%.*s%.*s", TT_STR_ARG(links.prefix),
+    proxy_links_init(&links, root_of(proxy->rq));
+    if (tt_str_eq_c(header.name, "location") && proxy_links_needs_prefix(&links, header.value)) {
+        const char *text = tt_arena_printf(proxy->rq->arena, "%.*s%.*s", TT_STR_ARG(links.prefix),
                                            TT_STR_ARG(header.value));
         header.value = text ? tt_str_c(text) : header.value;
     }
     return header;
 }
 
-static void answer_begins(void *ctx)
+static void on_response_head(void *ctx)
 {
-    struct passage *passage = ctx;
+    struct proxy *proxy = ctx;
     struct tt_http_header headers[HEADERS_MAX];
     size_t count = 0;
     size_t all;
-    if (!passage->rq) {
+    if (!proxy->rq) {
         return;
     }
-    const struct tt_http_header *found = tt_http_response_headers(passage->response, &all);
+    const struct tt_http_header *found = tt_http_response_headers(proxy->response, &all);
     headers[count++] =
         (struct tt_http_header){TT_STR("content-security-policy"),
                                 TT_STR("sandbox allow-forms allow-popups allow-scripts")};
     for (size_t i = 0; i < all && count < HEADERS_MAX; i++) {
-        if (goes_on(found[i].name)) {
-            look_for_page(passage, &found[i]);
-            headers[count++] = redirected(passage, found[i]);
+        if (is_forwarded_header(found[i].name)) {
+            detect_html(proxy, &found[i]);
+            headers[count++] = rewrite_location(proxy, found[i]);
         }
     }
-    passage->is_streaming = true;
-    api_stream_pass(passage->rq, tt_http_response_status(passage->response), headers, count,
+    proxy->is_streaming = true;
+    api_stream_proxy(proxy->rq, tt_http_response_status(proxy->response), headers, count,
                     client_drained);
 }
 
-static void answer_goes_on(void *ctx, struct tt_str bytes)
+static void on_response_data(void *ctx, struct tt_str bytes)
 {
-    struct passage *passage = ctx;
-    proxy_links_write(&passage->links, bytes, &passage->held);
+    struct proxy *proxy = ctx;
+    proxy_links_write(&proxy->links, bytes, &proxy->buffered);
 }
 
 /* ---- tunnel ---- */
 
 /* Sends as much TLS output as the tunnel accepts. */
-static int send_sealed(struct passage *passage)
+static int send_ciphertext(struct proxy *proxy)
 {
     int r = TT_OK;
-    while (r == TT_OK && passage->sealed_sent < passage->sealed.len &&
-           !tt_http_tunnel_is_full(passage->tunnel)) {
-        struct tt_str left = tt_str_skip(tt_buf_view(&passage->sealed), passage->sealed_sent);
-        struct tt_str piece = tt_str_head(left, PIECE_MAX);
-        r = tt_http_tunnel_write(passage->tunnel, piece);
-        passage->sealed_sent += piece.len;
+    while (r == TT_OK && proxy->ciphertext_sent < proxy->ciphertext.len &&
+           !tt_http_tunnel_is_full(proxy->tunnel)) {
+        struct tt_str left = tt_str_skip(tt_buf_view(&proxy->ciphertext), proxy->ciphertext_sent);
+        struct tt_str chunk = tt_str_head(left, CHUNK_MAX);
+        r = tt_http_tunnel_write(proxy->tunnel, chunk);
+        proxy->ciphertext_sent += chunk.len;
     }
-    if (passage->sealed_sent == passage->sealed.len) {
-        tt_buf_reset(&passage->sealed);
-        passage->sealed_sent = 0;
+    if (proxy->ciphertext_sent == proxy->ciphertext.len) {
+        tt_buf_reset(&proxy->ciphertext);
+        proxy->ciphertext_sent = 0;
     }
     return r;
 }
 
 /* Sends the head, then as much of the body as the tunnel accepts. */
-static void send_more(struct passage *passage)
+static void send_more(struct proxy *proxy)
 {
-    int r = passage->tls ? send_sealed(passage) : TT_OK;
-    if (!passage->tls && passage->head.len > 0) {
-        r = tt_http_tunnel_write(passage->tunnel, tt_buf_view(&passage->head));
-        tt_buf_reset(&passage->head);
+    int r = proxy->tls ? send_ciphertext(proxy) : TT_OK;
+    if (!proxy->tls && proxy->head.len > 0) {
+        r = tt_http_tunnel_write(proxy->tunnel, tt_buf_view(&proxy->head));
+        tt_buf_reset(&proxy->head);
     }
-    while (r == TT_OK && passage->rq && passage->rest.len > 0 &&
-           !tt_http_tunnel_is_full(passage->tunnel)) {
-        struct tt_str piece = tt_str_head(passage->rest, PIECE_MAX);
-        r = tt_http_tunnel_write(passage->tunnel, piece);
-        passage->rest = tt_str_skip(passage->rest, piece.len);
+    while (r == TT_OK && proxy->rq && proxy->rest.len > 0 &&
+           !tt_http_tunnel_is_full(proxy->tunnel)) {
+        struct tt_str chunk = tt_str_head(proxy->rest, CHUNK_MAX);
+        r = tt_http_tunnel_write(proxy->tunnel, chunk);
+        proxy->rest = tt_str_skip(proxy->rest, chunk.len);
     }
     if (r != TT_OK) {
-        tt_http_tunnel_close(passage->tunnel);
+        tt_http_tunnel_close(proxy->tunnel);
     }
 }
 
-static void take_answer(struct passage *passage, struct tt_str bytes)
+static void read_response(struct proxy *proxy, struct tt_str bytes)
 {
-    enum tt_http_response_state state = tt_http_response_read(passage->response, &bytes);
-    passage->is_complete = state == TT_HTTP_RESPONSE_DONE;
-    if ((state != TT_HTTP_RESPONSE_MORE && !passage->is_complete) || !tt_buf_ok(&passage->held)) {
-        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed reports it to the client */
-    } else if (passage->is_streaming && !flush(passage)) {
-        tt_http_tunnel_pause(passage->tunnel, true);
+    enum tt_http_response_state state = tt_http_response_read(proxy->response, &bytes);
+    proxy->is_complete = state == TT_HTTP_RESPONSE_DONE;
+    if ((state != TT_HTTP_RESPONSE_MORE && !proxy->is_complete) || !tt_buf_ok(&proxy->buffered)) {
+        tt_http_tunnel_close(proxy->tunnel); /* tunnel_closed reports it to the client */
+    } else if (proxy->is_streaming && !flush(proxy)) {
+        tt_http_tunnel_pause(proxy->tunnel, true);
     }
 }
 
 static void tunnel_data(void *ctx, struct tt_str bytes)
 {
-    struct passage *passage = ctx;
-    TT_AUTO_BUF struct tt_buf opened;
-    tt_buf_init(&opened, HELD_MAX);
-    if (!passage->rq || passage->is_complete) {
+    struct proxy *proxy = ctx;
+    TT_AUTO_BUF struct tt_buf plaintext;
+    tt_buf_init(&plaintext, BUFFER_MAX);
+    if (!proxy->rq || proxy->is_complete) {
         return;
     }
-    if (!passage->tls) {
-        take_answer(passage, bytes);
+    if (!proxy->tls) {
+        read_response(proxy, bytes);
         return;
     }
-    int r = tt_tls_pipe_step(passage->tls, bytes, &passage->sealed, &opened, NULL);
-    if (r != TT_OK || !tt_buf_ok(&passage->sealed) || !tt_buf_ok(&opened)) {
-        tt_http_tunnel_close(passage->tunnel); /* tunnel_closed reports it to the client */
+    int r = tt_tls_pipe_step(proxy->tls, bytes, &proxy->ciphertext, &plaintext, NULL);
+    if (r != TT_OK || !tt_buf_ok(&proxy->ciphertext) || !tt_buf_ok(&plaintext)) {
+        tt_http_tunnel_close(proxy->tunnel); /* tunnel_closed reports it to the client */
         return;
     }
-    send_more(passage);
-    if (opened.len > 0) {
-        take_answer(passage, tt_buf_view(&opened));
+    send_more(proxy);
+    if (plaintext.len > 0) {
+        read_response(proxy, tt_buf_view(&plaintext));
     }
 }
 
 static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_t header_count)
 {
-    struct passage *passage = ctx;
+    struct proxy *proxy = ctx;
     (void)headers; /* nothing is negotiated */
     (void)header_count;
-    if (passage->tls) {
-        tunnel_data(passage, TT_STR_NONE); /* start the TLS handshake */
+    if (proxy->tls) {
+        tunnel_data(proxy, TT_STR_NONE); /* start the TLS handshake */
     } else {
-        send_more(passage);
+        send_more(proxy);
     }
 }
 
@@ -263,15 +263,15 @@ static void tunnel_writable(void *ctx)
     send_more(ctx);
 }
 
-static void tell_failure(struct passage *passage, const struct tt_err *cause)
+static void report_failure(struct proxy *proxy, const struct tt_err *cause)
 {
-    struct api_request *rq = passage->rq;
+    struct api_request *rq = proxy->rq;
     struct tt_err err;
     tt_err_init(&err);
     if (!cause) {
         (void)TT_FAIL(&err, TT_EUNAVAILABLE, "the pod did not send a valid HTTP response");
     }
-    if (passage->is_streaming) {
+    if (proxy->is_streaming) {
         api_stream_abort(rq);
     } else {
         api_fail(rq, cause ? cause : &err);
@@ -280,18 +280,18 @@ static void tell_failure(struct passage *passage, const struct tt_err *cause)
 
 static void tunnel_closed(void *ctx, const struct tt_err *err)
 {
-    struct passage *passage = ctx;
-    passage->tunnel = NULL;
-    if (!passage->rq) {
-        passage_free(passage);
+    struct proxy *proxy = ctx;
+    proxy->tunnel = NULL;
+    if (!proxy->rq) {
+        proxy_free(proxy);
         return;
     }
-    bool was_complete = passage->is_complete;
-    passage->is_complete = tt_http_response_end(passage->response) == TT_HTTP_RESPONSE_DONE;
-    if (!passage->is_complete || !tt_buf_ok(&passage->held)) {
-        tell_failure(passage, err);
+    bool was_complete = proxy->is_complete;
+    proxy->is_complete = tt_http_response_end(proxy->response) == TT_HTTP_RESPONSE_DONE;
+    if (!proxy->is_complete || !tt_buf_ok(&proxy->buffered)) {
+        report_failure(proxy, err);
     } else if (!was_complete) {
-        (void)flush(passage); /* on false, client_drained continues */
+        (void)flush(proxy); /* on false, client_drained continues */
     }
 }
 
@@ -327,68 +327,68 @@ static int write_head(const struct api_request *rq, const struct tt_pod_port *ta
 
 /* Passes the whole request to TLS at once. The certificate is not verified, because the tunnel's
  * destination is known and no CA signs for pods. */
-static int begin_tls(struct passage *passage, struct tt_err *err)
+static int begin_tls(struct proxy *proxy, struct tt_err *err)
 {
-    tt_buf_str(&passage->head, passage->rest);
-    passage->rest = TT_STR("");
-    if (!tt_buf_ok(&passage->head)) {
+    tt_buf_str(&proxy->head, proxy->rest);
+    proxy->rest = TT_STR("");
+    if (!tt_buf_ok(&proxy->head)) {
         return api_no_memory(err);
     }
-    const struct tt_tls_pipe_config config = {.request = tt_buf_view(&passage->head)};
-    return tt_tls_pipe_new(&config, &passage->tls, err);
+    const struct tt_tls_pipe_config config = {.request = tt_buf_view(&proxy->head)};
+    return tt_tls_pipe_new(&config, &proxy->tls, err);
 }
 
-static int open_tunnel(struct api_request *rq, struct passage *passage,
+static int open_tunnel(struct api_request *rq, struct proxy *proxy,
                        const struct tt_pod_port *target, struct tt_err *err)
 {
     char uri[TT_AGENT_HOST_SIZE];
     const char *path = tt_arena_printf(rq->arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(rq->path.ns),
                                        TT_STR_ARG(target->pod), target->port);
-    int r = path ? tt_agent_place_identity(rq->worker->api->config.cluster_name, &target->place,
+    int r = path ? tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &target->agent,
                                            uri, err)
                  : api_no_memory(err);
     const struct tt_http_tunnel_config config = {
         .loop = rq->worker->loop,
         .tls = rq->worker->api->config.client_tls,
-        .host = target->place.host,
-        .port = target->place.port,
+        .host = target->agent.host,
+        .port = target->agent.port,
         .server_name = uri,
         .method = "POST",
         .path = tt_str_c(path),
         .upgrade = TT_STR("tcp"),
         .events = {tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed},
-        .ctx = passage};
-    return r ? r : tt_http_tunnel_open(&config, &passage->tunnel, err);
+        .ctx = proxy};
+    return r ? r : tt_http_tunnel_open(&config, &proxy->tunnel, err);
 }
 
 static int proxy_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    static const struct tt_http_response_events events = {answer_begins, answer_goes_on};
+    static const struct tt_http_response_events events = {on_response_head, on_response_data};
     struct api_proxy_target target;
     int r = api_connect_review(rq, version, err);
     if (r == TT_EPENDING) {
-        return api_reviews_ask(rq, proxy_from, err);
+        return api_reviews_send(rq, proxy_from, err);
     }
     r = r ? r : api_proxy_find(rq, version, &target, err);
-    r = r ? r : api_tunnel_take(rq, err);
+    r = r ? r : api_tunnel_acquire(rq, err);
     if (r) {
         return r;
     }
-    struct passage *passage = TT_NEW(struct passage);
-    passage->rq = rq;
-    passage->rest = rq->http->body;
-    passage->response = tt_http_response_new(&events, passage, rq->http->method == TT_HTTP_HEAD);
-    tt_buf_init(&passage->head, HEAD_MAX + rq->http->body.len);
-    tt_buf_init(&passage->sealed, TLS_MORE + 2 * rq->http->body.len);
-    tt_buf_init(&passage->held, HELD_MAX);
-    r = write_head(rq, &target.port, &passage->head, err);
-    r = r || !target.is_tls ? r : begin_tls(passage, err);
-    r = r ? r : open_tunnel(rq, passage, &target.port, err);
+    struct proxy *proxy = TT_NEW(struct proxy);
+    proxy->rq = rq;
+    proxy->rest = rq->http->body;
+    proxy->response = tt_http_response_new(&events, proxy, rq->http->method == TT_HTTP_HEAD);
+    tt_buf_init(&proxy->head, HEAD_MAX + rq->http->body.len);
+    tt_buf_init(&proxy->ciphertext, TLS_OVERHEAD + 2 * rq->http->body.len);
+    tt_buf_init(&proxy->buffered, BUFFER_MAX);
+    r = write_head(rq, &target.port, &proxy->head, err);
+    r = r || !target.is_tls ? r : begin_tls(proxy, err);
+    r = r ? r : open_tunnel(rq, proxy, &target.port, err);
     if (r) {
-        passage_free(passage);
+        proxy_free(proxy);
         return r;
     }
-    rq->op = passage;
+    rq->op = proxy;
     rq->cleanup = proxy_cleanup;
     return TT_OK;
 }
@@ -403,7 +403,7 @@ static int add_slash(struct api_request *rq, struct tt_err *err)
         return api_no_memory(err);
     }
     const struct tt_http_header header = {TT_STR("location"), tt_str_c(location)};
-    api_stream_pass(rq, 301, &header, 1, NULL);
+    api_stream_proxy(rq, 301, &header, 1, NULL);
     api_stream_end(rq);
     return TT_OK;
 }

@@ -108,7 +108,7 @@ static enum link_state in_attribute(struct proxy_links *links, char c)
     return ATTRIBUTE;
 }
 
-static enum link_state behind_equals(struct proxy_links *links, char c)
+static enum link_state after_equals(struct proxy_links *links, char c)
 {
     bool is_quote = c == '"' || c == '\'';
     links->quote = is_quote ? c : '\0';
@@ -158,7 +158,7 @@ static enum link_state (*const steps[LINK_STATES])(struct proxy_links *links, ch
     [TAG] = in_tag,
     [BETWEEN] = between,
     [ATTRIBUTE] = in_attribute,
-    [EQUALS] = behind_equals,
+    [EQUALS] = after_equals,
     [VALUE] = in_value,
     [FIRST] = at_first,
     [SLASH] = in_value,
@@ -199,7 +199,7 @@ void proxy_links_write(struct proxy_links *links, struct tt_str bytes, struct tt
     }
 }
 
-bool proxy_links_need(const struct proxy_links *links, struct tt_str address)
+bool proxy_links_needs_prefix(const struct proxy_links *links, struct tt_str address)
 {
     return links->prefix.len > 0 && tt_str_starts(address, TT_STR("/")) &&
            !tt_str_starts(address, TT_STR("//"));

@@ -28,6 +28,6 @@ void proxy_links_init(struct proxy_links *links, struct tt_str path);
 /* Rewrites the next bytes of the page and appends them to `out`. */
 void proxy_links_write(struct proxy_links *links, struct tt_str bytes, struct tt_buf *out);
 /* Reports whether an address outside a page, such as a redirect target, needs the prefix. */
-bool proxy_links_need(const struct proxy_links *links, struct tt_str address);
+bool proxy_links_needs_prefix(const struct proxy_links *links, struct tt_str address);
 
 #endif

@@ -1,6 +1,6 @@
 #include "api/routes/pods/proxy_target.h"
 
-static int take_name(struct tt_str text, struct tt_pod_port_query *query, bool *ret_is_tls,
+static int parse_target(struct tt_str text, struct tt_pod_port_query *query, bool *ret_is_tls,
                      struct tt_err *err)
 {
     struct tt_str rest = text;
@@ -33,6 +33,6 @@ int api_proxy_find(struct api_request *rq, struct tt_version *version,
                                       .arena = rq->arena,
                                       .is_service = !tt_str_eq_c(rq->path.resource, "pods"),
                                       .ns = rq->path.ns};
-    int r = take_name(rq->path.name, &query, &ret_target->is_tls, err);
+    int r = parse_target(rq->path.name, &query, &ret_target->is_tls, err);
     return r ? r : tt_pod_port_find(&query, &ret_target->port, err);
 }

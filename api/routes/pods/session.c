@@ -82,29 +82,29 @@ static int session_from(struct api_request *rq, struct tt_version *version, stru
     static const struct tt_http_splice_events events = {.accepted = agent_accepted,
                                                         .ended = agent_ended};
     struct tt_str container = TT_STR("");
-    struct tt_agent_place place;
+    struct tt_agent_endpoint endpoint;
     char uri[TT_AGENT_HOST_SIZE];
     yyjson_val *pod = NULL;
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, PATH_MAX_SIZE);
     int r = api_connect_review(rq, version, err);
     if (r == TT_EPENDING) {
-        return api_reviews_ask(rq, session_from, err);
+        return api_reviews_send(rq, session_from, err);
     }
-    r = r ? r : api_pod_place(rq, version, &pod, &place, err);
+    r = r ? r : api_pod_agent(rq, version, &pod, &endpoint, err);
     if (r == TT_OK && !tt_str_eq_c(rq->path.subresource, "portforward")) {
         r = api_pod_container(rq, pod, &container, err);
     }
-    r = r ? r : tt_agent_place_identity(rq->worker->api->config.cluster_name, &place, uri, err);
+    r = r ? r : tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &endpoint, uri, err);
     r = r ? r : write_path(rq, container, &path, err);
-    r = r ? r : api_tunnel_take(rq, err);
+    r = r ? r : api_tunnel_acquire(rq, err);
     if (r) {
         return r;
     }
     const struct tt_http_tunnel_config tunnel = {.loop = rq->worker->loop,
                                                  .tls = rq->worker->api->config.client_tls,
-                                                 .host = place.host,
-                                                 .port = place.port,
+                                                 .host = endpoint.host,
+                                                 .port = endpoint.port,
                                                  .server_name = uri,
                                                  .path = tt_buf_view(&path)};
     struct tt_http_splice *splice = NULL;

@@ -10,10 +10,10 @@ bool site_heading_parse(struct tt_str query, struct site_heading *ret)
         !tt_str_to_u64(tt_str_skip(part, 3), &ret->id) || !tt_str_cut(&query, '&', &part)) {
         return false;
     }
-    ret->is_ask = tt_str_eq_c(part, "ask");
+    ret->is_pull = tt_str_eq_c(part, "ask");
     ret->has_more = tt_str_eq_c(query, "more");
     ret->rest = query;
-    return ret->is_ask ||
+    return ret->is_pull ||
            (tt_str_starts(part, TT_STR("status=")) &&
             tt_str_to_u64(tt_str_skip(part, 7), &ret->status) && ret->status >= 100 &&
             ret->status <= 599 && (ret->has_more || ret->status >= 200));

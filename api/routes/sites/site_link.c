@@ -24,33 +24,33 @@
 #include "base/rng.h"
 
 enum {
-    ASKED_MAX = 64,      /* pending requests per worker, for all sites */
-    ASKED_LINK_MAX = 16, /* per link */
-    CHANGES_MAX = 48,    /* for all sites; slow writes must not starve reads */
-    CHANGES_LINK_MAX = 12,
-    CHANGES_USER_MAX = 16,
-    CHANGES_USER_LINK_MAX = 8,
+    PENDING_MAX = 64,      /* pending requests per worker, for all sites */
+    PENDING_LINK_MAX = 16, /* per link */
+    WRITES_MAX = 48,    /* for all sites; slow writes must not starve reads */
+    WRITES_LINK_MAX = 12,
+    WRITES_USER_MAX = 16,
+    WRITES_USER_LINK_MAX = 8,
     BODIES_SIZE_MAX = 16 << 20, /* write bodies per worker, until sites fetch them */
     STREAMS_MAX = 256,          /* per worker */
     STREAMS_LINK_MAX = 32,
-    USER_PART = 2,          /* a user gets at most half of the requests and streams */
+    USER_SHARE = 2,          /* a user gets at most half of the requests and streams */
     WAIT_MS = 1500,         /* the site allows its own cluster one second */
     WAIT_STREAM_MS = 10000, /* until it starts; a session needs a node's runtime */
-    WAIT_CHANGE_MS = 45000, /* after the fetch; exceeds all steps of the site's proxy.c */
-    SILENT_MAX = 3,
+    WAIT_WRITE_MS = 45000, /* after the fetch; exceeds all steps of the site's proxy.c */
+    TIMEOUTS_MAX = 3,
     LINE_SIZE_MAX = 32 << 10,
-    ANSWER_SIZE_MAX = 2 << 20,
+    RESPONSE_SIZE_MAX = 2 << 20,
     WARNINGS_SIZE_MAX = 8 << 10,
     TYPE_SIZE = 160,
 };
-#define WAY_BACK UINT32_MAX
+#define TO_ORIGIN UINT32_MAX
 
 /* Per-worker state. */
 struct links {
     struct tt_api_worker *worker; /* borrowed */
     struct tt_list open;          /* struct link, by node; newest first */
-    struct tt_list asked;         /* struct proxy_request, by node; awaiting a response */
-    uint32_t asked_count;
+    struct tt_list pending;         /* struct proxy_request, by node; awaiting a response */
+    uint32_t pending_count;
     uint32_t stream_count;        /* over all links */
     size_t body_size;             /* total size of the pending bodies */
     uint64_t id;                  /* last request ID; starts at a random value */
@@ -60,14 +60,14 @@ struct link {
     struct tt_list node;                           /* in links.open */
     struct links *links;                           /* borrowed */
     struct api_request *rq;                        /* its subject is the site */
-    uint32_t asked_count;                          /* this link's requests in links.pending */
-    uint32_t silent_count;                         /* consecutive timeouts */
-    bool takes_changes;                            /* the site agent supports writes; older ones do not */
+    uint32_t pending_count;                          /* this link's requests in links.pending */
+    uint32_t timeout_count;                         /* consecutive timeouts */
+    bool accepts_writes;                            /* the site agent supports writes; older ones do not */
     struct site_stream *streams[STREAMS_LINK_MAX]; /* kept until the client leaves; NULL if free */
 };
 /* A proxied request. It visits the workers in turn, stays with one that has the site's link, and
  * returns to its origin. */
-struct question {
+struct proxy_request {
     struct tt_msg msg;            /* passed from worker to worker */
     struct tt_api_worker *origin; /* the client's worker; responds and frees */
     struct api_request *rq;       /* NULL after the client disconnects */
@@ -77,7 +77,7 @@ struct question {
     const char *method;           /* static; except for streams, all but GET are writes */
     char *sent_type, *key;        /* owned; a write's content type and Tutti-Request-Id, or "" */
     struct tt_buf body;           /* owned; a write's body, until the site fetches it */
-    bool is_taken;                /* the site fetched the write and may have applied it */
+    bool is_fetched;                /* the site fetched the write and may have applied it */
     char *upgrade;                /* owned; a session's protocol, or "" */
     struct tt_buf header;         /* owned; the client's handshake headers */
     uint32_t next;                /* worker to visit, or TO_ORIGIN */
@@ -86,106 +86,106 @@ struct question {
     uint64_t id, deadline_ms;     /* valid while pending; the deadline is monotonic */
     int status;                   /* HTTP status of the response */
     char type[TYPE_SIZE];         /* content type of the response */
-    struct tt_buf answer;         /* owned; response body */
+    struct tt_buf response;         /* owned; response body */
     struct tt_buf warnings;       /* owned; one per line */
     struct site_stream *stream;   /* carried to the origin with the first response */
     struct tt_err failure;        /* code is 0 if there is a response */
 };
 
-static void question_free(struct question *question)
+static void proxy_request_free(struct proxy_request *req)
 {
-    tt_free(question->site);
-    tt_free(question->user);
-    tt_free(question->path);
-    tt_free(question->accept);
-    tt_free(question->upgrade);
-    tt_free(question->sent_type);
-    tt_free(question->key);
-    tt_buf_fini(&question->header);
-    tt_buf_fini(&question->body);
-    tt_buf_fini(&question->warnings);
-    tt_buf_fini(&question->answer);
-    tt_free(question);
+    tt_free(req->site);
+    tt_free(req->user);
+    tt_free(req->path);
+    tt_free(req->accept);
+    tt_free(req->upgrade);
+    tt_free(req->sent_type);
+    tt_free(req->key);
+    tt_buf_fini(&req->header);
+    tt_buf_fini(&req->body);
+    tt_buf_fini(&req->warnings);
+    tt_buf_fini(&req->response);
+    tt_free(req);
 }
 
 /* ---- routing between workers ---- */
 
 static void visit(struct tt_msg *msg);
 
-static int post_to(struct tt_api_worker *worker, struct question *question)
+static int post_to(struct tt_api_worker *worker, struct proxy_request *req)
 {
-    question->msg = (struct tt_msg){.run = visit};
-    return tt_mailbox_post_answer(tt_loop_mailbox(worker->loop), &question->msg);
+    req->msg = (struct tt_msg){.run = visit};
+    return tt_mailbox_post_response(tt_loop_mailbox(worker->loop), &req->msg);
 }
 
-static void send_back(struct question *question)
+static void send_back(struct proxy_request *req)
 {
-    question->next = WAY_BACK;
-    int r = post_to(question->origin, question);
+    req->next = TO_ORIGIN;
+    int r = post_to(req->origin, req);
     TT_ASSERT(r == TT_OK); /* the origin is held until then */
 }
 
 /* Sends the request to the next running worker, or back to the origin if none is left. */
-static void send_on(struct question *question)
+static void send_on(struct proxy_request *req)
 {
-    struct tt_api *api = question->origin->api;
-    while (question->next < api->worker_count) {
-        if (post_to(api->workers[question->next], question) == TT_OK) {
+    struct tt_api *api = req->origin->api;
+    while (req->next < api->worker_count) {
+        if (post_to(api->workers[req->next], req) == TT_OK) {
             return;
         }
-        question->next++;
+        req->next++;
     }
-    (void)TT_FAIL(&question->failure, TT_EUNAVAILABLE,
+    (void)TT_FAIL(&req->failure, TT_EUNAVAILABLE,
                   "site %s has no link to this server: check that `tuttid site` runs there and that its --hub lists every server",
-                  question->site);
-    send_back(question);
+                  req->site);
+    send_back(req);
 }
 
 /* ---- pending requests ---- */
 
-static bool is_change(const struct question *question)
+static bool is_write(const struct proxy_request *req)
 {
-    return !question->is_stream && strcmp(question->method, "GET") != 0;
+    return !req->is_stream && strcmp(req->method, "GET") != 0;
 }
 
-static void drop_body(struct question *question)
+static void drop_body(struct proxy_request *req)
 {
-    struct links *links = question->link->links;
-    TT_ASSERT(links->body_size >= question->body.len);
-    links->body_size -= question->body.len;
-    tt_buf_fini(&question->body);
+    struct links *links = req->link->links;
+    TT_ASSERT(links->body_size >= req->body.len);
+    links->body_size -= req->body.len;
+    tt_buf_fini(&req->body);
 }
 
-static void take_off(struct question *question)
+static void remove_pending(struct proxy_request *req)
 {
-    struct link *link = question->link;
-    TT_ASSERT(link->asked_count > 0 && link->links->asked_count > 0);
-    drop_body(question);
-    link->asked_count--;
-    link->links->asked_count--;
-    tt_list_remove(&question->node);
-    question->link = NULL;
+    struct link *link = req->link;
+    TT_ASSERT(link->pending_count > 0 && link->links->pending_count > 0);
+    drop_body(req);
+    link->pending_count--;
+    link->links->pending_count--;
+    tt_list_remove(&req->node);
+    req->link = NULL;
 }
 
-static void write_line(const struct question *question, struct tt_buf *buf)
+static void write_line(const struct proxy_request *req, struct tt_buf *buf)
 {
     struct tt_json_writer json;
     tt_json_begin(&json, buf);
     tt_json_object(&json, NULL);
-    tt_json_u64(&json, "id", question->id);
-    tt_json_c(&json, "user", question->user);
-    tt_json_c(&json, "path", question->path);
-    tt_json_c(&json, "accept", question->accept);
-    if (question->is_stream) {
+    tt_json_u64(&json, "id", req->id);
+    tt_json_c(&json, "user", req->user);
+    tt_json_c(&json, "path", req->path);
+    tt_json_c(&json, "accept", req->accept);
+    if (req->is_stream) {
         tt_json_bool(&json, "stream", true);
-        tt_json_c(&json, "upgrade", question->upgrade);
-        tt_json_c(&json, "method", question->method);
-        tt_json_str(&json, "header", tt_buf_view(&question->header));
-    } else if (is_change(question)) {
-        tt_json_c(&json, "method", question->method);
-        tt_json_c(&json, "type", question->sent_type);
-        tt_json_c(&json, "key", question->key);
-        tt_json_u64(&json, "size", question->body.len);
+        tt_json_c(&json, "upgrade", req->upgrade);
+        tt_json_c(&json, "method", req->method);
+        tt_json_str(&json, "header", tt_buf_view(&req->header));
+    } else if (is_write(req)) {
+        tt_json_c(&json, "method", req->method);
+        tt_json_c(&json, "type", req->sent_type);
+        tt_json_c(&json, "key", req->key);
+        tt_json_u64(&json, "size", req->body.len);
     }
     tt_json_object_end(&json);
     tt_buf_char(buf, '\n');
@@ -193,7 +193,7 @@ static void write_line(const struct question *question, struct tt_buf *buf)
 
 /* Notifies the site that the request is cancelled. Aborts a link that cannot accept even this
  * line. */
-static void write_gone(const struct link *link, uint64_t id)
+static void write_cancel(const struct link *link, uint64_t id)
 {
     TT_AUTO_BUF struct tt_buf line;
     tt_buf_init(&line, LINE_SIZE_MAX);
@@ -210,14 +210,14 @@ struct tally {
     uint32_t of_both;        /* by this user to this site */
 };
 
-static struct tally count_asked(const struct link *link, const char *user, bool only_changes)
+static struct tally count_pending(const struct link *link, const char *user, bool only_writes)
 {
-    const struct tt_list *asked = &link->links->asked;
+    const struct tt_list *pending = &link->links->pending;
     struct tally tally = {0};
-    for (const struct tt_list *node = asked->next; node != asked; node = node->next) {
-        const struct question *other = TT_CONTAINER_OF(node, struct question, node);
+    for (const struct tt_list *node = pending->next; node != pending; node = node->next) {
+        const struct proxy_request *other = TT_CONTAINER_OF(node, struct proxy_request, node);
         bool is_here = other->link == link, is_own = strcmp(other->user, user) == 0;
-        if (is_change(other) || !only_changes) {
+        if (is_write(other) || !only_writes) {
             tally.count++;
             tally.of_link += is_here;
             tally.of_user += is_own;
@@ -228,72 +228,72 @@ static struct tally count_asked(const struct link *link, const char *user, bool 
 }
 
 /* Limits writes, so that no user, no site and not all writes together can starve other requests. */
-static int check_changes(const struct link *link, const struct question *question,
+static int check_writes(const struct link *link, const struct proxy_request *req,
                          struct tt_err *err)
 {
-    const struct tally is = count_asked(link, question->user, true);
-    if (is.of_both >= CHANGES_USER_LINK_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "site %s is already processing %d of your writes", question->site,
-                       CHANGES_USER_LINK_MAX);
+    const struct tally counts = count_pending(link, req->user, true);
+    if (counts.of_both >= WRITES_USER_LINK_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "site %s is already processing %d of your writes", req->site,
+                       WRITES_USER_LINK_MAX);
     }
-    if (is.of_user >= CHANGES_USER_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "sites are already processing %d of your writes", CHANGES_USER_MAX);
+    if (counts.of_user >= WRITES_USER_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "sites are already processing %d of your writes", WRITES_USER_MAX);
     }
-    return is.count < CHANGES_MAX && is.of_link < CHANGES_LINK_MAX
+    return counts.count < WRITES_MAX && counts.of_link < WRITES_LINK_MAX
                ? TT_OK
-               : TT_FAIL(err, TT_EBUSY, "too many writes are waiting for site %s", question->site);
+               : TT_FAIL(err, TT_EBUSY, "too many writes are waiting for site %s", req->site);
 }
 
 /* Limits each user's requests, because reads can also wait for seconds. */
-static int check_user(const struct link *link, const struct question *question, struct tt_err *err)
+static int check_user(const struct link *link, const struct proxy_request *req, struct tt_err *err)
 {
-    const struct tally is = count_asked(link, question->user, false);
-    return is.of_both < ASKED_LINK_MAX / USER_PART && is.of_user < ASKED_MAX / USER_PART
+    const struct tally counts = count_pending(link, req->user, false);
+    return counts.of_both < PENDING_LINK_MAX / USER_SHARE && counts.of_user < PENDING_MAX / USER_SHARE
                ? TT_OK
                : TT_FAIL(err, TT_EBUSY, "%u of your requests are waiting for sites, %u of them for %s",
-                         is.of_user, is.of_both, question->site);
+                         counts.of_user, counts.of_both, req->site);
 }
 
-static int check_room(const struct link *link, const struct question *question, struct tt_err *err)
+static int check_limits(const struct link *link, const struct proxy_request *req, struct tt_err *err)
 {
     const struct links *links = link->links;
-    if (link->asked_count == ASKED_LINK_MAX || links->asked_count == ASKED_MAX ||
-        links->body_size + question->body.len > BODIES_SIZE_MAX) {
-        return TT_FAIL(err, TT_EBUSY, "too many requests are waiting for site %s", question->site);
+    if (link->pending_count == PENDING_LINK_MAX || links->pending_count == PENDING_MAX ||
+        links->body_size + req->body.len > BODIES_SIZE_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "too many requests are waiting for site %s", req->site);
     }
-    if (is_change(question) && !link->takes_changes) {
+    if (is_write(req) && !link->accepts_writes) {
         return TT_FAIL(err, TT_EMETHOD,
                        "site %s is read-only from here: its `tuttid site` is older than this server",
-                       question->site);
+                       req->site);
     }
-    int r = is_change(question) ? check_changes(link, question, err) : TT_OK;
-    return r == TT_OK ? check_user(link, question, err) : r;
+    int r = is_write(req) ? check_writes(link, req, err) : TT_OK;
+    return r == TT_OK ? check_user(link, req, err) : r;
 }
 
 /* Writes the request to the link and marks it pending. On failure, sets req->failure. */
-static void ask(struct link *link, struct question *question)
+static void send_request(struct link *link, struct proxy_request *req)
 {
     struct links *links = link->links;
     TT_AUTO_BUF struct tt_buf line;
-    if (check_room(link, question, &question->failure) != TT_OK) {
+    if (check_limits(link, req, &req->failure) != TT_OK) {
         return;
     }
     tt_buf_init(&line, LINE_SIZE_MAX);
-    question->id = ++links->id;
-    write_line(question, &line);
+    req->id = ++links->id;
+    write_line(req, &line);
     const struct tt_http_part part = {.bytes = tt_buf_view(&line)};
     if (!tt_buf_ok(&line)) {
-        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the request is too long for a site link");
+        (void)TT_FAIL(&req->failure, TT_ETOOLARGE, "the request is too long for a site link");
     } else if (tt_http_stream_write(link->rq->ex, &part, 1) != TT_OK) {
-        (void)TT_FAIL(&question->failure, TT_EBUSY, "site %s is not reading from its link", question->site);
+        (void)TT_FAIL(&req->failure, TT_EBUSY, "site %s is not reading from its link", req->site);
     } else {
-        question->link = link;
-        question->deadline_ms =
-            api_now_ms(links->worker) + (question->is_stream ? WAIT_STREAM_MS : WAIT_MS);
-        tt_list_push_back(&links->asked, &question->node);
-        links->body_size += question->body.len;
-        link->asked_count++;
-        links->asked_count++;
+        req->link = link;
+        req->deadline_ms =
+            api_now_ms(links->worker) + (req->is_stream ? WAIT_STREAM_MS : WAIT_MS);
+        tt_list_push_back(&links->pending, &req->node);
+        links->body_size += req->body.len;
+        link->pending_count++;
+        links->pending_count++;
     }
 }
 
@@ -309,58 +309,58 @@ static struct link *find_link(const struct links *links, struct tt_str site)
 }
 
 /* Forwards the warnings of the site's API to the client. */
-static void pass_warnings(const struct question *question, struct api_request *rq)
+static void pass_warnings(const struct proxy_request *req, struct api_request *rq)
 {
-    struct tt_str rest = tt_buf_view(&question->warnings);
+    struct tt_str rest = tt_buf_view(&req->warnings);
     struct tt_str line;
     while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
         tt_issues_add(&rq->warnings, TT_ISSUE_INVALID, TT_STR(""), "%.*s", TT_STR_ARG(line));
     }
 }
 
-static void tell_client(struct question *question)
+static void respond_to_client(struct proxy_request *req)
 {
-    struct api_request *rq = question->rq;
-    struct tt_api_worker *origin = question->origin;
+    struct api_request *rq = req->rq;
+    struct tt_api_worker *origin = req->origin;
     if (rq != NULL) {
         rq->op = NULL;
         rq->cleanup = NULL;
     }
-    if (question->stream != NULL) {
-        const struct site_stream_start start = {.type = question->type,
-                                                .header = tt_buf_view(&question->answer),
-                                                .is_session = question->upgrade[0] != '\0'};
-        site_stream_attach(question->stream, rq, &start);
+    if (req->stream != NULL) {
+        const struct site_stream_start start = {.type = req->type,
+                                                .header = tt_buf_view(&req->response),
+                                                .is_session = req->upgrade[0] != '\0'};
+        site_stream_attach(req->stream, rq, &start);
     } else if (rq != NULL) {
-        if (question->failure.code != TT_OK) {
-            api_fail(rq, &question->failure);
+        if (req->failure.code != TT_OK) {
+            api_fail(rq, &req->failure);
         } else {
-            pass_warnings(question, rq);
-            api_respond_typed(rq, question->status, question->type, tt_buf_view(&question->answer));
+            pass_warnings(req, rq);
+            api_respond_typed(rq, req->status, req->type, tt_buf_view(&req->response));
         }
     }
-    question_free(question);
+    proxy_request_free(req);
     api_worker_release(origin);
 }
 
 static void visit(struct tt_msg *msg)
 {
-    struct question *question = TT_CONTAINER_OF(msg, struct question, msg);
-    if (question->next == WAY_BACK) {
-        tell_client(question);
+    struct proxy_request *req = TT_CONTAINER_OF(msg, struct proxy_request, msg);
+    if (req->next == TO_ORIGIN) {
+        respond_to_client(req);
         return;
     }
-    const struct tt_api *api = question->origin->api;
-    const struct links *links = api_state(api->workers[question->next], &api_site_link_feature);
-    struct link *link = find_link(links, tt_str_c(question->site));
+    const struct tt_api *api = req->origin->api;
+    const struct links *links = api_state(api->workers[req->next], &api_site_link_feature);
+    struct link *link = find_link(links, tt_str_c(req->site));
     if (link == NULL) {
-        question->next++;
-        send_on(question);
+        req->next++;
+        send_on(req);
         return;
     }
-    ask(link, question);
-    if (question->link == NULL) {
-        send_back(question);
+    send_request(link, req);
+    if (req->link == NULL) {
+        send_back(req);
     }
 }
 
@@ -368,8 +368,8 @@ static void visit(struct tt_msg *msg)
 
 static void client_left(struct api_request *rq)
 {
-    struct question *question = rq->op;
-    question->rq = NULL;
+    struct proxy_request *req = rq->op;
+    req->rq = NULL;
 }
 
 /* Reports whether the response must be streamed: open-ended requests, and logs, which can have any
@@ -393,35 +393,35 @@ static const char *method_of(const struct tt_http_request *http)
     return names[http->method];
 }
 
-static struct question *question_new(struct api_request *rq)
+static struct proxy_request *proxy_request_new(struct api_request *rq)
 {
-    struct question *question = TT_NEW(struct question);
+    struct proxy_request *req = TT_NEW(struct proxy_request);
     struct tt_str query = rq->http->query;
-    question->origin = rq->worker;
-    question->rq = rq;
-    question->site = tt_str_xdup(rq->path.name);
-    question->user = tt_str_xdup(rq->subject.user);
-    question->accept = tt_str_xdup(rq->http->accept);
-    question->path = tt_xasprintf("%.*s%s%.*s", TT_STR_ARG(rq->path.rest), query.len > 0 ? "?" : "",
+    req->origin = rq->worker;
+    req->rq = rq;
+    req->site = tt_str_xdup(rq->path.name);
+    req->user = tt_str_xdup(rq->subject.user);
+    req->accept = tt_str_xdup(rq->http->accept);
+    req->path = tt_xasprintf("%.*s%s%.*s", TT_STR_ARG(rq->path.rest), query.len > 0 ? "?" : "",
                                   TT_STR_ARG(query));
-    question->is_stream = is_stream(rq);
-    question->method = method_of(rq->http);
-    question->sent_type = tt_str_xdup(rq->http->content_type);
-    question->key = tt_str_xdup(rq->http->request_key);
-    question->upgrade = tt_str_xdup(rq->http->upgrade);
-    tt_buf_init(&question->header, LINE_SIZE_MAX);
+    req->is_stream = is_stream(rq);
+    req->method = method_of(rq->http);
+    req->sent_type = tt_str_xdup(rq->http->content_type);
+    req->key = tt_str_xdup(rq->http->request_key);
+    req->upgrade = tt_str_xdup(rq->http->upgrade);
+    tt_buf_init(&req->header, LINE_SIZE_MAX);
     for (const struct tt_http_repeated *h = rq->http->handshake; h != NULL; h = h->next) {
-        tt_site_handshake_write(&question->header, &h->header);
+        tt_site_handshake_write(&req->header, &h->header);
     }
-    tt_list_init(&question->node);
-    tt_buf_init(&question->answer, ANSWER_SIZE_MAX);
-    tt_buf_init(&question->warnings, WARNINGS_SIZE_MAX);
-    tt_buf_init(&question->body, rq->http->body.len);
-    if (is_change(question)) {
-        tt_buf_str(&question->body, rq->http->body);
+    tt_list_init(&req->node);
+    tt_buf_init(&req->response, RESPONSE_SIZE_MAX);
+    tt_buf_init(&req->warnings, WARNINGS_SIZE_MAX);
+    tt_buf_init(&req->body, rq->http->body.len);
+    if (is_write(req)) {
+        tt_buf_str(&req->body, rq->http->body);
     }
-    tt_err_init(&question->failure);
-    return question;
+    tt_err_init(&req->failure);
+    return req;
 }
 
 static int proxy_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
@@ -431,26 +431,26 @@ static int proxy_from(struct api_request *rq, struct tt_version *version, struct
     }
     int r = api_connect_review(rq, version, err);
     if (r != TT_OK) {
-        return r == TT_EPENDING ? api_reviews_ask(rq, proxy_from, err) : r;
+        return r == TT_EPENDING ? api_reviews_send(rq, proxy_from, err) : r;
     }
-    struct question *question = question_new(rq);
+    struct proxy_request *req = proxy_request_new(rq);
     struct tt_http_header header[TT_SITE_HANDSHAKE_MAX];
     size_t count;
-    r = tt_site_question_check(tt_str_c(question->user), tt_str_c(question->path),
-                               tt_str_c(question->accept), err);
-    r = r ? r : tt_site_upgrade_check(tt_str_c(question->upgrade), err);
+    r = tt_site_request_check(tt_str_c(req->user), tt_str_c(req->path),
+                               tt_str_c(req->accept), err);
+    r = r ? r : tt_site_upgrade_check(tt_str_c(req->upgrade), err);
     r = r ? r
-          : tt_site_change_check(tt_str_c(question->method), tt_str_c(question->sent_type),
-                                 tt_str_c(question->key), err);
-    r = r ? r : tt_site_handshake_read(tt_buf_view(&question->header), header, &count, err);
+          : tt_site_method_check(tt_str_c(req->method), tt_str_c(req->sent_type),
+                                 tt_str_c(req->key), err);
+    r = r ? r : tt_site_handshake_read(tt_buf_view(&req->header), header, &count, err);
     if (r != TT_OK) {
-        question_free(question);
+        proxy_request_free(req);
         return r;
     }
-    rq->op = question;
+    rq->op = req;
     rq->cleanup = client_left;
     api_worker_hold(rq->worker);
-    send_on(question);
+    send_on(req);
     return TT_OK;
 }
 
@@ -478,33 +478,33 @@ static int check_site(const struct api_request *rq, struct tt_err *err)
 }
 
 /* Reports an unknown outcome, with a code that clients do not retry automatically. */
-static int fail_unknown(struct question *question)
+static int fail_unknown(struct proxy_request *req)
 {
-    return TT_FAIL(&question->failure, TT_ETIMEOUT,
+    return TT_FAIL(&req->failure, TT_ETIMEOUT,
                    "site %s received the write but did not report the result: it may or may not have been applied",
-                   question->site);
+                   req->site);
 }
 
 static void link_lost(struct api_request *rq)
 {
     struct link *link = rq->op;
     struct tt_list *next;
-    for (struct tt_list *node = link->links->asked.next; node != &link->links->asked; node = next) {
-        struct question *question = TT_CONTAINER_OF(node, struct question, node);
+    for (struct tt_list *node = link->links->pending.next; node != &link->links->pending; node = next) {
+        struct proxy_request *req = TT_CONTAINER_OF(node, struct proxy_request, node);
         next = node->next;
-        if (question->link == link) {
-            take_off(question);
-            (void)(question->is_taken ? fail_unknown(question)
-                                      : TT_FAIL(&question->failure, TT_EUNAVAILABLE,
-                                                "the link to site %s was lost", question->site));
-            send_back(question);
+        if (req->link == link) {
+            remove_pending(req);
+            (void)(req->is_fetched ? fail_unknown(req)
+                                      : TT_FAIL(&req->failure, TT_EUNAVAILABLE,
+                                                "the link to site %s was lost", req->site));
+            send_back(req);
         }
     }
-    TT_ASSERT(link->asked_count == 0);
+    TT_ASSERT(link->pending_count == 0);
     tt_list_remove(&link->node);
     for (size_t i = 0; i < STREAMS_LINK_MAX; i++) {
         if (link->streams[i] != NULL) {
-            site_stream_cut(TT_TAKE(link->streams[i]));
+            site_stream_abort(TT_TAKE(link->streams[i]));
             link->links->stream_count--;
         }
     }
@@ -525,7 +525,7 @@ static int handle_link(struct api_request *rq, struct tt_err *err)
         return r == TT_OK ? api_no_memory(err) : r;
     }
     *link = (struct link){
-        .links = links, .rq = rq, .takes_changes = tt_str_eq_c(rq->http->query, "changes")};
+        .links = links, .rq = rq, .accepts_writes = tt_str_eq_c(rq->http->query, "changes")};
     link->node.next = links->open.next; /* insert first: an older link may be dead */
     link->node.prev = &links->open;
     links->open.next->prev = &link->node;
@@ -539,21 +539,21 @@ static int handle_link(struct api_request *rq, struct tt_err *err)
 
 /* Restricts the content type, because responses are served from this cluster's origin and a browser
  * must not run them as its pages. */
-static void take_type(struct question *question, struct tt_str type)
+static void set_content_type(struct proxy_request *req, struct tt_str type)
 {
     bool is_json = tt_str_starts(type, TT_STR("application/json"));
     bool is_known = (is_json || tt_str_starts(type, TT_STR("text/plain"))) && type.len < TYPE_SIZE;
     type = is_known ? type : TT_STR("application/octet-stream");
-    memcpy(question->type, type.ptr, type.len);
-    question->type[type.len] = '\0';
+    memcpy(req->type, type.ptr, type.len);
+    req->type[type.len] = '\0';
 }
 
-static struct question *find_question(const struct links *links, struct tt_str site, uint64_t id)
+static struct proxy_request *find_request(const struct links *links, struct tt_str site, uint64_t id)
 {
-    for (struct tt_list *node = links->asked.next; node != &links->asked; node = node->next) {
-        struct question *question = TT_CONTAINER_OF(node, struct question, node);
-        if (question->id == id && tt_str_eq_c(site, question->site)) {
-            return question;
+    for (struct tt_list *node = links->pending.next; node != &links->pending; node = node->next) {
+        struct proxy_request *req = TT_CONTAINER_OF(node, struct proxy_request, node);
+        if (req->id == id && tt_str_eq_c(site, req->site)) {
+            return req;
         }
     }
     return NULL;
@@ -568,14 +568,14 @@ static void stream_left(void *ctx, struct site_stream *stream)
         if (link->streams[i] == stream) {
             link->streams[i] = NULL;
             link->links->stream_count--;
-            write_gone(link, site_stream_id(stream));
+            write_cancel(link, site_stream_id(stream));
             return;
         }
     }
     TT_ASSERT(false);
 }
 
-static bool may_follow(const struct link *link, const char *user)
+static bool can_open_stream(const struct link *link, const char *user)
 {
     const struct links *links = link->links;
     uint32_t of_user = 0, of_both = 0;
@@ -588,32 +588,32 @@ static bool may_follow(const struct link *link, const char *user)
             of_both += is_own && other == link;
         }
     }
-    return links->stream_count < STREAMS_MAX && of_user < STREAMS_MAX / USER_PART &&
-           of_both < STREAMS_LINK_MAX / USER_PART;
+    return links->stream_count < STREAMS_MAX && of_user < STREAMS_MAX / USER_SHARE &&
+           of_both < STREAMS_LINK_MAX / USER_SHARE;
 }
 
 /* Turns the request into a stream after its first response. On failure, sets req->failure. */
-static void begin_stream(struct link *link, struct question *question)
+static void begin_stream(struct link *link, struct proxy_request *req)
 {
     const struct site_stream_config config = {.at_link = link->links->worker,
-                                              .at_client = question->origin,
-                                              .id = question->id,
-                                              .user = question->user,
+                                              .at_client = req->origin,
+                                              .id = req->id,
+                                              .user = req->user,
                                               .left = stream_left,
                                               .ctx = link};
-    bool has_room = may_follow(link, question->user);
-    for (size_t i = 0; i < STREAMS_LINK_MAX && has_room; i++) {
+    bool has_capacity = can_open_stream(link, req->user);
+    for (size_t i = 0; i < STREAMS_LINK_MAX && has_capacity; i++) {
         if (link->streams[i] == NULL) {
-            question->stream = site_stream_new(&config);
-            link->streams[i] = question->stream;
+            req->stream = site_stream_new(&config);
+            link->streams[i] = req->stream;
             link->links->stream_count++;
             return;
         }
     }
-    (void)TT_FAIL(&question->failure, TT_EBUSY,
+    (void)TT_FAIL(&req->failure, TT_EBUSY,
                   "too many streams to site %s: the limit is %d, and %d per user",
-                  question->site, STREAMS_LINK_MAX, STREAMS_LINK_MAX / USER_PART);
-    write_gone(link, question->id);
+                  req->site, STREAMS_LINK_MAX, STREAMS_LINK_MAX / USER_SHARE);
+    write_cancel(link, req->id);
 }
 
 static struct site_stream *find_stream(const struct links *links, struct tt_str site, uint64_t id)
@@ -630,49 +630,49 @@ static struct site_stream *find_stream(const struct links *links, struct tt_str 
     return NULL;
 }
 
-static int go_on(struct api_request *rq, const struct site_heading *heading, struct tt_err *err)
+static int continue_stream(struct api_request *rq, const struct site_heading *heading, struct tt_err *err)
 {
     const struct links *links = api_state(rq->worker, &api_site_link_feature);
     struct site_stream *stream = find_stream(links, rq->subject.site, heading->id);
-    const struct site_stream_piece piece = {.is_last = !heading->has_more,
+    const struct site_stream_chunk chunk = {.is_last = !heading->has_more,
                                             .is_broken = heading->status >= 300};
     if (stream == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND, "no request is waiting for this response");
     }
-    return heading->is_ask ? site_stream_ask(stream, rq, err)
-                           : site_stream_give(stream, rq, &piece, err);
+    return heading->is_pull ? site_stream_pull(stream, rq, err)
+                           : site_stream_push(stream, rq, &chunk, err);
 }
 
 /* ---- responses ---- */
 
-static void take_answer(struct api_request *rq, struct question *question,
+static void complete_request(struct api_request *rq, struct proxy_request *req,
                         const struct site_heading *heading)
 {
-    struct link *link = question->link;
-    take_off(question);
-    question->status = (int)heading->status;
-    take_type(question, rq->http->content_type);
-    site_heading_warnings(heading->rest, &question->warnings);
-    tt_buf_str(&question->answer, rq->http->body);
-    if (!tt_buf_ok(&question->answer)) {
-        (void)TT_FAIL(&question->failure, TT_ETOOLARGE, "the response from site %s is too large",
-                      question->site);
+    struct link *link = req->link;
+    remove_pending(req);
+    req->status = (int)heading->status;
+    set_content_type(req, rq->http->content_type);
+    site_heading_warnings(heading->rest, &req->warnings);
+    tt_buf_str(&req->response, rq->http->body);
+    if (!tt_buf_ok(&req->response)) {
+        (void)TT_FAIL(&req->failure, TT_ETOOLARGE, "the response from site %s is too large",
+                      req->site);
     } else if (heading->has_more) {
-        begin_stream(link, question);
+        begin_stream(link, req);
     }
-    send_back(question);
+    send_back(req);
 }
 
 /* Sends a write's body to the site, which is about to apply it. */
-static void hand_over(struct api_request *rq, struct question *question)
+static void send_body(struct api_request *rq, struct proxy_request *req)
 {
-    question->is_taken = true;
-    question->deadline_ms = api_now_ms(rq->worker) + WAIT_CHANGE_MS;
-    api_respond_typed(rq, 200, "application/octet-stream", tt_buf_view(&question->body));
-    drop_body(question);
+    req->is_fetched = true;
+    req->deadline_ms = api_now_ms(rq->worker) + WAIT_WRITE_MS;
+    api_respond_typed(rq, 200, "application/octet-stream", tt_buf_view(&req->body));
+    drop_body(req);
 }
 
-static int handle_answer(struct api_request *rq, struct tt_err *err)
+static int handle_response(struct api_request *rq, struct tt_err *err)
 {
     const struct links *links = api_state(rq->worker, &api_site_link_feature);
     struct site_heading heading;
@@ -685,20 +685,20 @@ static int handle_answer(struct api_request *rq, struct tt_err *err)
     }
     struct link *link = find_link(links, rq->subject.site);
     if (link != NULL) {
-        link->silent_count = 0; /* even a late response shows that the link is alive */
+        link->timeout_count = 0; /* even a late response shows that the link is alive */
     }
-    struct question *question = find_question(links, rq->subject.site, heading.id);
-    if (question != NULL && heading.is_ask && is_change(question) && !question->is_taken) {
-        hand_over(rq, question);
+    struct proxy_request *req = find_request(links, rq->subject.site, heading.id);
+    if (req != NULL && heading.is_pull && is_write(req) && !req->is_fetched) {
+        send_body(rq, req);
         return TT_OK;
     }
-    if (question == NULL || heading.is_ask) {
-        return go_on(rq, &heading, err);
+    if (req == NULL || heading.is_pull) {
+        return continue_stream(rq, &heading, err);
     }
-    if (heading.has_more && !question->is_stream) {
+    if (heading.has_more && !req->is_stream) {
         return TT_FAIL(err, TT_EBADREQUEST, "this response must not be chunked");
     }
-    take_answer(rq, question, &heading);
+    complete_request(rq, req, &heading);
     api_respond_json(rq, 200, TT_STR("{}"));
     return TT_OK;
 }
@@ -714,32 +714,32 @@ static int open_links(struct tt_api_worker *worker, void **ret_state, struct tt_
      * value to avoid matching an unrelated request. Site agents parse them as signed. */
     links->id = tt_random_u64() >> 2;
     tt_list_init(&links->open);
-    tt_list_init(&links->asked);
+    tt_list_init(&links->pending);
     *ret_state = links;
     return TT_OK;
 }
 
-static struct question *find_late(const struct links *links, uint64_t now_ms)
+static struct proxy_request *find_expired(const struct links *links, uint64_t now_ms)
 {
-    for (struct tt_list *node = links->asked.next; node != &links->asked; node = node->next) {
-        struct question *question = TT_CONTAINER_OF(node, struct question, node);
-        if (question->deadline_ms <= now_ms) {
-            return question;
+    for (struct tt_list *node = links->pending.next; node != &links->pending; node = node->next) {
+        struct proxy_request *req = TT_CONTAINER_OF(node, struct proxy_request, node);
+        if (req->deadline_ms <= now_ms) {
+            return req;
         }
     }
     return NULL;
 }
 
-static int fail_late(struct question *question)
+static int fail_expired(struct proxy_request *req)
 {
-    if (question->is_taken) {
-        return fail_unknown(question);
+    if (req->is_fetched) {
+        return fail_unknown(req);
     }
-    return is_change(question)
-               ? TT_FAIL(&question->failure, TT_EUNAVAILABLE,
-                         "site %s did not fetch the write: nothing was changed", question->site)
-               : TT_FAIL(&question->failure, TT_ETIMEOUT, "site %s did not respond in time",
-                         question->site);
+    return is_write(req)
+               ? TT_FAIL(&req->failure, TT_EUNAVAILABLE,
+                         "site %s did not fetch the write: nothing was changed", req->site)
+               : TT_FAIL(&req->failure, TT_ETIMEOUT, "site %s did not respond in time",
+                         req->site);
 }
 
 static void tick_links(void *state, struct tt_version *version)
@@ -747,18 +747,18 @@ static void tick_links(void *state, struct tt_version *version)
     struct links *links = state;
     uint64_t now_ms = api_now_ms(links->worker);
     (void)version;
-    struct question *question;
-    while ((question = find_late(links, now_ms)) != NULL) {
-        struct link *link = question->link;
-        uint64_t id = question->is_stream ? question->id : 0;
-        bool is_slow = question->is_stream || question->is_taken; /* not a sign of a dead link */
-        take_off(question);
-        (void)fail_late(question);
-        send_back(question);
+    struct proxy_request *req;
+    while ((req = find_expired(links, now_ms)) != NULL) {
+        struct link *link = req->link;
+        uint64_t id = req->is_stream ? req->id : 0;
+        bool is_slow = req->is_stream || req->is_fetched; /* not a sign of a dead link */
+        remove_pending(req);
+        (void)fail_expired(req);
+        send_back(req);
         if (id > 0) {
-            write_gone(link, id);
+            write_cancel(link, id);
         }
-        if (!is_slow && ++link->silent_count == SILENT_MAX) {
+        if (!is_slow && ++link->timeout_count == TIMEOUTS_MAX) {
             api_stream_abort(link->rq);
         }
     }
@@ -784,7 +784,7 @@ static const struct api_operation operations[] = {
     {TT_VERB_PATCH, "proxy", "site.tutti.dev", handle_proxy},
     {TT_VERB_DELETE, "proxy", "site.tutti.dev", handle_proxy},
     {TT_VERB_GET, "link", "site.tutti.dev", handle_link},
-    {TT_VERB_CREATE, "link", "site.tutti.dev", handle_answer},
+    {TT_VERB_CREATE, "link", "site.tutti.dev", handle_response},
 };
 const struct api_feature api_site_link_feature = {.name = "site links",
                                                   API_OPERATIONS(operations),

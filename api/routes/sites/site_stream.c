@@ -14,32 +14,32 @@
 #include "api/client/site_request.h"
 
 enum {
-    PIECE_SIZE_MAX = 256 << 10,
-    SAID_PIECE_MAX = 64 << 10,
-    SAID_PAUSE = 64 << 10, /* reading from the client pauses above this */
-    SAID_SIZE_MAX = 1 << 20,
+    CHUNK_SIZE_MAX = 256 << 10,
+    INPUT_CHUNK_MAX = 64 << 10,
+    INPUT_PAUSE_SIZE = 64 << 10, /* reading from the client pauses above this */
+    INPUT_SIZE_MAX = 1 << 20,
 };
 
-struct piece {
+struct chunk {
     struct tt_msg msg;   /* travels in both directions */
     struct tt_buf bytes; /* owned by the holder of msg */
 };
 struct site_stream {
     struct site_stream_config config; /* constant, except for left */
     char *user;                       /* owned; constant */
-    struct piece down, up;
-    struct site_stream_piece kind;    /* travels with down */
-    struct tt_msg cut, gone;
+    struct chunk down, up;
+    struct site_stream_chunk kind;    /* travels with down */
+    struct tt_msg aborted, closed;
     /* The link's half. */
-    struct api_request *giving; /* waits until down is consumed; may be NULL */
-    struct api_request *asking; /* waits for up; may be NULL */
-    bool is_down_away;          /* down is in flight; no new chunk is accepted */
-    bool is_up_here;            /* up is waiting for `pull` */
+    struct api_request *push; /* waits until down is consumed; may be NULL */
+    struct api_request *pull; /* waits for up; may be NULL */
+    bool is_down_in_flight;          /* down is in flight; no new chunk is accepted */
+    bool is_up_ready;            /* up is waiting for `pull` */
     /* The client's half. */
     struct api_request *rq; /* NULL after the client leaves */
-    struct tt_buf said;     /* from the client; not yet sent */
-    bool is_down_here;      /* down is waiting for the client to read */
-    bool is_up_away;        /* up is in flight; `input` must wait */
+    struct tt_buf input;     /* from the client; not yet sent */
+    bool is_down_ready;      /* down is waiting for the client to read */
+    bool is_up_in_flight;        /* up is in flight; `input` must wait */
 };
 
 /* Posting cannot fail, because both loops are held while the stream exists. */
@@ -47,7 +47,7 @@ static void post(const struct tt_api_worker *worker, struct tt_msg *msg,
                  void (*run)(struct tt_msg *))
 {
     *msg = (struct tt_msg){.run = run};
-    int r = tt_mailbox_post_answer(tt_loop_mailbox(worker->loop), msg);
+    int r = tt_mailbox_post_response(tt_loop_mailbox(worker->loop), msg);
     TT_ASSERT(r == TT_OK);
 }
 
@@ -55,14 +55,14 @@ static void stream_free(struct site_stream *stream)
 {
     tt_buf_fini(&stream->down.bytes);
     tt_buf_fini(&stream->up.bytes);
-    tt_buf_fini(&stream->said);
+    tt_buf_fini(&stream->input);
     tt_free(stream->user);
     tt_free(stream);
 }
 
 /* ---- the link's half ---- */
 
-static void answer(struct api_request **waiting, struct tt_str bytes)
+static void respond(struct api_request **waiting, struct tt_str bytes)
 {
     struct api_request *rq = TT_TAKE(*waiting);
     if (rq != NULL) {
@@ -72,7 +72,7 @@ static void answer(struct api_request **waiting, struct tt_str bytes)
     }
 }
 
-static void refuse(struct api_request **waiting)
+static void reject(struct api_request **waiting)
 {
     struct api_request *rq = TT_TAKE(*waiting);
     struct tt_err err;
@@ -88,34 +88,34 @@ static void refuse(struct api_request **waiting)
 static void site_left(struct api_request *rq)
 {
     struct site_stream *stream = rq->op;
-    stream->giving = stream->giving == rq ? NULL : stream->giving;
-    stream->asking = stream->asking == rq ? NULL : stream->asking;
+    stream->push = stream->push == rq ? NULL : stream->push;
+    stream->pull = stream->pull == rq ? NULL : stream->pull;
 }
 
 static void down_arrived(struct tt_msg *msg);
-static void up_taken(struct tt_msg *msg);
+static void up_consumed(struct tt_msg *msg);
 
-static void down_taken(struct tt_msg *msg)
+static void down_consumed(struct tt_msg *msg)
 {
     struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, down.msg);
-    stream->is_down_away = false;
-    answer(&stream->giving, TT_STR(""));
+    stream->is_down_in_flight = false;
+    respond(&stream->push, TT_STR(""));
 }
 
-static void hand_up(struct site_stream *stream)
+static void deliver_up(struct site_stream *stream)
 {
-    if (stream->is_up_here && stream->asking != NULL) {
-        stream->is_up_here = false;
-        answer(&stream->asking, tt_buf_view(&stream->up.bytes));
-        post(stream->config.at_client, &stream->up.msg, up_taken);
+    if (stream->is_up_ready && stream->pull != NULL) {
+        stream->is_up_ready = false;
+        respond(&stream->pull, tt_buf_view(&stream->up.bytes));
+        post(stream->config.at_client, &stream->up.msg, up_consumed);
     }
 }
 
 static void up_arrived(struct tt_msg *msg)
 {
     struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, up.msg);
-    stream->is_up_here = true;
-    hand_up(stream);
+    stream->is_up_ready = true;
+    deliver_up(stream);
 }
 
 struct site_stream *site_stream_new(const struct site_stream_config *config)
@@ -124,9 +124,9 @@ struct site_stream *site_stream_new(const struct site_stream_config *config)
     stream->config = *config;
     stream->user = tt_str_xdup(tt_str_c(config->user));
     stream->config.user = stream->user;
-    tt_buf_init(&stream->down.bytes, PIECE_SIZE_MAX);
-    tt_buf_init(&stream->up.bytes, SAID_PIECE_MAX);
-    tt_buf_init(&stream->said, SAID_SIZE_MAX);
+    tt_buf_init(&stream->down.bytes, CHUNK_SIZE_MAX);
+    tt_buf_init(&stream->up.bytes, INPUT_CHUNK_MAX);
+    tt_buf_init(&stream->input, INPUT_SIZE_MAX);
     api_worker_hold(config->at_link);
     return stream;
 }
@@ -141,72 +141,72 @@ const char *site_stream_user(const struct site_stream *stream)
     return stream->user;
 }
 
-int site_stream_give(struct site_stream *stream, struct api_request *rq,
-                     const struct site_stream_piece *piece, struct tt_err *err)
+int site_stream_push(struct site_stream *stream, struct api_request *rq,
+                     const struct site_stream_chunk *chunk, struct tt_err *err)
 {
-    if (stream->is_down_away) {
+    if (stream->is_down_in_flight) {
         return TT_FAIL(err, TT_ECONFLICT, "the previous chunk has not been consumed yet");
     }
-    if (rq->http->body.len > PIECE_SIZE_MAX) {
-        return TT_FAIL(err, TT_ETOOLARGE, "a chunk must not exceed %d bytes", PIECE_SIZE_MAX);
+    if (rq->http->body.len > CHUNK_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "a chunk must not exceed %d bytes", CHUNK_SIZE_MAX);
     }
     tt_buf_reset(&stream->down.bytes);
     tt_buf_str(&stream->down.bytes, rq->http->body);
-    stream->kind = *piece;
-    stream->is_down_away = true;
-    stream->giving = rq;
+    stream->kind = *chunk;
+    stream->is_down_in_flight = true;
+    stream->push = rq;
     rq->op = stream;
     rq->cleanup = site_left;
     post(stream->config.at_client, &stream->down.msg, down_arrived);
     return TT_OK;
 }
 
-int site_stream_ask(struct site_stream *stream, struct api_request *rq, struct tt_err *err)
+int site_stream_pull(struct site_stream *stream, struct api_request *rq, struct tt_err *err)
 {
-    if (stream->asking != NULL) {
+    if (stream->pull != NULL) {
         return TT_FAIL(err, TT_ECONFLICT, "the site already has a pending read on this stream");
     }
-    stream->asking = rq;
+    stream->pull = rq;
     rq->op = stream;
     rq->cleanup = site_left;
-    hand_up(stream);
+    deliver_up(stream);
     return TT_OK;
 }
 
-static void link_is_lost(struct tt_msg *msg)
+static void on_link_lost(struct tt_msg *msg)
 {
-    const struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, cut);
+    const struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, aborted);
     if (stream->rq != NULL) {
         api_stream_abort(stream->rq);
     }
 }
 
-void site_stream_cut(struct site_stream *stream)
+void site_stream_abort(struct site_stream *stream)
 {
     TT_ASSERT(stream->config.left != NULL);
     stream->config.left = NULL;
-    post(stream->config.at_client, &stream->cut, link_is_lost);
+    post(stream->config.at_client, &stream->aborted, on_link_lost);
 }
 
-static void all_is_over(struct tt_msg *msg)
+static void on_close_acked(struct tt_msg *msg)
 {
-    struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, gone);
+    struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, closed);
     struct tt_api_worker *at_client = stream->config.at_client;
     TT_ASSERT(stream->rq == NULL);
     stream_free(stream);
     api_worker_release(at_client);
 }
 
-static void client_is_gone(struct tt_msg *msg)
+static void on_client_closed(struct tt_msg *msg)
 {
-    struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, gone);
+    struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, closed);
     struct tt_api_worker *at_link = stream->config.at_link;
-    refuse(&stream->giving);
-    refuse(&stream->asking);
+    reject(&stream->push);
+    reject(&stream->pull);
     if (stream->config.left != NULL) {
         stream->config.left(stream->config.ctx, stream);
     }
-    post(stream->config.at_client, &stream->gone, all_is_over);
+    post(stream->config.at_client, &stream->closed, on_close_acked);
     api_worker_release(at_link);
 }
 
@@ -216,21 +216,21 @@ static void client_left(struct api_request *rq)
 {
     struct site_stream *stream = rq->op;
     stream->rq = NULL;
-    post(stream->config.at_link, &stream->gone, client_is_gone);
+    post(stream->config.at_link, &stream->closed, on_client_closed);
 }
 
 /* Writes the pending chunk to the client, unless the client must drain first. */
-static void hand_down(struct site_stream *stream)
+static void deliver_down(struct site_stream *stream)
 {
     const struct tt_http_part part = {.bytes = tt_buf_view(&stream->down.bytes)};
-    const struct site_stream_piece kind = stream->kind;
-    bool is_taken = part.bytes.len == 0 || tt_http_stream_write(stream->rq->ex, &part, 1) == TT_OK;
+    const struct site_stream_chunk kind = stream->kind;
+    bool is_written = part.bytes.len == 0 || tt_http_stream_write(stream->rq->ex, &part, 1) == TT_OK;
     struct api_request *rq = stream->rq;
-    if (!is_taken || rq == NULL) {
+    if (!is_written || rq == NULL) {
         return;
     }
-    stream->is_down_here = false;
-    post(stream->config.at_link, &stream->down.msg, down_taken);
+    stream->is_down_ready = false;
+    post(stream->config.at_link, &stream->down.msg, down_consumed);
     if (kind.is_broken) {
         api_stream_abort(rq);
     } else if (kind.is_last) {
@@ -242,8 +242,8 @@ static void down_arrived(struct tt_msg *msg)
 {
     struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, down.msg);
     if (stream->rq != NULL) {
-        stream->is_down_here = true;
-        hand_down(stream);
+        stream->is_down_ready = true;
+        deliver_down(stream);
     }
 }
 
@@ -252,30 +252,30 @@ static void client_drained(void *ctx, struct tt_http_exchange *ex)
     (void)ctx;
     const struct api_request *rq = tt_http_user(ex);
     struct site_stream *stream = rq->op;
-    if (stream->is_down_here) {
-        hand_down(stream);
+    if (stream->is_down_ready) {
+        deliver_down(stream);
     }
 }
 
 static void send_up(struct site_stream *stream)
 {
-    if (stream->said.len > 0 && !stream->is_up_away) {
-        struct tt_str piece = tt_str_head(tt_buf_view(&stream->said), SAID_PIECE_MAX);
+    if (stream->input.len > 0 && !stream->is_up_in_flight) {
+        struct tt_str chunk = tt_str_head(tt_buf_view(&stream->input), INPUT_CHUNK_MAX);
         tt_buf_reset(&stream->up.bytes);
-        tt_buf_str(&stream->up.bytes, piece);
-        tt_buf_consume(&stream->said, piece.len);
-        stream->is_up_away = true;
+        tt_buf_str(&stream->up.bytes, chunk);
+        tt_buf_consume(&stream->input, chunk.len);
+        stream->is_up_in_flight = true;
         post(stream->config.at_link, &stream->up.msg, up_arrived);
     }
 }
 
-static void up_taken(struct tt_msg *msg)
+static void up_consumed(struct tt_msg *msg)
 {
     struct site_stream *stream = TT_CONTAINER_OF(msg, struct site_stream, up.msg);
-    stream->is_up_away = false;
+    stream->is_up_in_flight = false;
     if (stream->rq != NULL) {
         send_up(stream);
-        tt_http_upgrade_pause(stream->rq->ex, stream->said.len > SAID_PAUSE);
+        tt_http_upgrade_pause(stream->rq->ex, stream->input.len > INPUT_PAUSE_SIZE);
     }
 }
 
@@ -284,13 +284,13 @@ static void client_data(void *ctx, struct tt_http_exchange *ex, struct tt_str by
     (void)ctx;
     struct api_request *rq = tt_http_user(ex);
     struct site_stream *stream = rq->op;
-    tt_buf_str(&stream->said, bytes);
-    if (!tt_buf_ok(&stream->said)) { /* unreachable: reading was paused much earlier */
+    tt_buf_str(&stream->input, bytes);
+    if (!tt_buf_ok(&stream->input)) { /* unreachable: reading was paused much earlier */
         api_stream_abort(rq);
         return;
     }
     send_up(stream);
-    if (stream->said.len > SAID_PAUSE) {
+    if (stream->input.len > INPUT_PAUSE_SIZE) {
         tt_http_upgrade_pause(ex, true);
     }
 }
@@ -308,7 +308,7 @@ void site_stream_attach(struct site_stream *stream, struct api_request *rq,
         api_fail(rq, &err);
     }
     if (r != TT_OK || rq == NULL) {
-        post(stream->config.at_link, &stream->gone, client_is_gone);
+        post(stream->config.at_link, &stream->closed, on_client_closed);
         return;
     }
     stream->rq = rq;

@@ -40,16 +40,16 @@ void site_stream_attach(struct site_stream *stream, struct api_request *rq,
                         const struct site_stream_start *start);
 /* Describes a chunk from the site. site_stream_push responds to the site's request once the client
  * has accepted the chunk. */
-struct site_stream_piece {
+struct site_stream_chunk {
     bool is_last;   /* no chunk follows */
     bool is_broken; /* the stream is incomplete */
 };
-int site_stream_give(struct site_stream *stream, struct api_request *rq,
-                     const struct site_stream_piece *piece, struct tt_err *err) TT_MUST_USE;
+int site_stream_push(struct site_stream *stream, struct api_request *rq,
+                     const struct site_stream_chunk *chunk, struct tt_err *err) TT_MUST_USE;
 /* Holds the site's request `rq` and responds to it with the client's next data. */
-int site_stream_ask(struct site_stream *stream, struct api_request *rq,
+int site_stream_pull(struct site_stream *stream, struct api_request *rq,
                     struct tt_err *err) TT_MUST_USE;
 /* Aborts the client's response because the link was lost. `left` is no longer called. */
-void site_stream_cut(struct site_stream *stream);
+void site_stream_abort(struct site_stream *stream);
 
 #endif

@@ -96,19 +96,19 @@ static int handle_read(struct api_request *rq, struct tt_err *err)
 /* ---- routing ---- */
 
 /* The method and subresource that a request is rewritten to. */
-struct way {
+struct rewrite {
     enum tt_http_method method; /* TT_HTTP_OTHER if unsupported */
     const char *subresource;    /* with its leading '/'; "" for the object */
 };
 
-static struct way find_way(enum tt_http_method method, bool is_lock)
+static struct rewrite find_rewrite(enum tt_http_method method, bool is_lock)
 {
-    static const struct way none = {TT_HTTP_OTHER, ""};
-    static const struct way locks = {TT_HTTP_POST, "/lock"};
-    static const struct way unlocks = {TT_HTTP_DELETE, "/lock"};
-    static const struct way reads = {TT_HTTP_GET, "/content"};
-    static const struct way writes = {TT_HTTP_PUT, "/content"};
-    static const struct way deletes = {TT_HTTP_DELETE, ""};
+    static const struct rewrite none = {TT_HTTP_OTHER, ""};
+    static const struct rewrite locks = {TT_HTTP_POST, "/lock"};
+    static const struct rewrite unlocks = {TT_HTTP_DELETE, "/lock"};
+    static const struct rewrite reads = {TT_HTTP_GET, "/content"};
+    static const struct rewrite writes = {TT_HTTP_PUT, "/content"};
+    static const struct rewrite deletes = {TT_HTTP_DELETE, ""};
     switch (method) {
     case TT_HTTP_LOCK:
         return locks;
@@ -135,7 +135,7 @@ static int handle_backend(struct api_request *rq, struct tt_err *err)
     struct tt_str name = rq->path.rest;
     struct tt_str ns = TT_STR("default");
     bool is_lock = tt_str_ends(name, TT_STR("/lock"));
-    struct way way = find_way(rq->http->method, is_lock);
+    struct rewrite rewrite = find_rewrite(rq->http->method, is_lock);
     name = tt_str_head(name, name.len - (is_lock ? strlen("/lock") : 0));
     if (tt_str_find(name, '/') >= 0) {
         (void)tt_str_cut(&name, '/', &ns); /* the separator exists */
@@ -145,18 +145,18 @@ static int handle_backend(struct api_request *rq, struct tt_err *err)
                        "the address of a state is /tutti/v1/terraform/state/NAME or "
                        "/tutti/v1/terraform/state/NAMESPACE/NAME");
     }
-    if (way.method == TT_HTTP_OTHER) {
+    if (rewrite.method == TT_HTTP_OTHER) {
         return TT_FAIL(err, TT_EMETHOD, "use POST to acquire a lock and DELETE to release it");
     }
     struct tt_http_request *http = tt_arena_alloc(rq->arena, sizeof *http);
     const char *path = tt_arena_printf(
         rq->arena, "/apis/" TERRAFORM_VERSION "/namespaces/%.*s/terraformstates/%.*s%s",
-        TT_STR_ARG(ns), TT_STR_ARG(name), way.subresource);
+        TT_STR_ARG(ns), TT_STR_ARG(name), rewrite.subresource);
     if (!http || !path) {
         return api_no_memory(err);
     }
     *http = *rq->http;
-    http->method = way.method;
+    http->method = rewrite.method;
     http->path = tt_str_c(path);
     rq->http = http;
     return api_serve(rq, err);
@@ -179,4 +179,4 @@ static const struct api_operation operations[] = {
 const struct api_feature api_terraform_feature = {.name = "Terraform states",
                                                   API_ROUTES(routes),
                                                   API_OPERATIONS(operations),
-                                                  .takes_passwords = true};
+                                                  .allows_basic_auth = true};

@@ -8,51 +8,51 @@
 
 static int add_size(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
-    struct terraform_room *room = ctx;
+    struct terraform_usage *usage = ctx;
     (void)err;
-    room->stored += item->value.bytes.len;
+    usage->stored += item->value.bytes.len;
     return TT_OK;
 }
 
 /* A text search suffices: no other object in a TerraformState has this name, and quotes in strings
  * are escaped. */
-static int add_promise(void *ctx, const struct tt_item *item, struct tt_err *err)
+static int add_reservation(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
-    struct terraform_room *room = ctx;
+    struct terraform_usage *usage = ctx;
     (void)err;
     if (tt_str_find_str(item->value.bytes, TT_STR("\"lock\":{")) >= 0) {
-        room->promised += TERRAFORM_PACKED_SIZE_MAX;
+        usage->reserved += TERRAFORM_PACKED_SIZE_MAX;
     }
     return TT_OK;
 }
 
-int terraform_room_look(const struct tt_admission *admission, struct terraform_room *ret_room,
+int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
                         struct tt_err *err)
 {
     const struct tt_object_ref revisions = {TT_STR(TERRAFORM_GROUP), TT_STR(TERRAFORM_REVISION),
                                             TT_STR(""), TT_STR("")};
     const struct tt_object_ref states = {TT_STR(TERRAFORM_GROUP), TT_STR(TERRAFORM_STATE),
                                          TT_STR(""), TT_STR("")};
-    *ret_room = (struct terraform_room){0};
-    int r = admission_each(admission, &revisions, add_size, ret_room, err);
-    return r ? r : admission_each(admission, &states, add_promise, ret_room, err);
+    *ret_usage = (struct terraform_usage){0};
+    int r = admission_each(admission, &revisions, add_size, ret_usage, err);
+    return r ? r : admission_each(admission, &states, add_reservation, ret_usage, err);
 }
 
-int terraform_room_check(const struct terraform_room *room, bool is_new, uint64_t growth,
+int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,
                          struct tt_err *err)
 {
-    uint64_t max = is_new ? TERRAFORM_EASY_SIZE_MAX : TERRAFORM_TOTAL_SIZE_MAX;
-    if (growth == 0 || room->stored + room->promised + growth <= max) {
+    uint64_t max = is_new ? TERRAFORM_SOFT_SIZE_MAX : TERRAFORM_TOTAL_SIZE_MAX;
+    if (growth == 0 || usage->stored + usage->reserved + growth <= max) {
         return TT_OK;
     }
     return TT_FAIL(
         err, TT_ENOSPACE,
         "Terraform states use %llu MiB and locks reserve %llu MiB more, of a limit of %llu MiB%s: delete unused states and remove stale locks (tuttictl get terraformstates -A)",
-        (unsigned long long)(room->stored >> 20), (unsigned long long)(room->promised >> 20),
+        (unsigned long long)(usage->stored >> 20), (unsigned long long)(usage->reserved >> 20),
         (unsigned long long)(max >> 20), is_new ? " for new states" : "");
 }
 
-size_t terraform_room_revisions(const struct terraform_room *room)
+size_t terraform_usage_revisions(const struct terraform_usage *usage)
 {
-    return room->stored < TERRAFORM_EASY_SIZE_MAX ? TERRAFORM_REVISIONS_MAX : 1;
+    return usage->stored < TERRAFORM_SOFT_SIZE_MAX ? TERRAFORM_REVISIONS_MAX : 1;
 }

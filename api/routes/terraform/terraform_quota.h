@@ -14,22 +14,22 @@
 
 enum {
     TERRAFORM_REVISIONS_MAX = 10,         /* per state: the current one and its history */
-    TERRAFORM_EASY_SIZE_MAX = 256 << 20,  /* bytes; above it, no history and no new states */
+    TERRAFORM_SOFT_SIZE_MAX = 256 << 20,  /* bytes; above it, no history and no new states */
     TERRAFORM_TOTAL_SIZE_MAX = 512 << 20, /* bytes; above it, no new locks */
 };
 
-struct terraform_room {
+struct terraform_usage {
     uint64_t stored;   /* bytes of all states, with their history */
-    uint64_t promised; /* bytes reserved for lock holders */
+    uint64_t reserved; /* bytes reserved for lock holders */
 };
 /* Computes the usage in the admission's version. */
-int terraform_room_look(const struct tt_admission *admission, struct terraform_room *ret_room,
+int terraform_usage_read(const struct tt_admission *admission, struct terraform_usage *ret_usage,
                         struct tt_err *err) TT_MUST_USE;
 /* Returns TT_ENOSPACE if a state may not grow by `growth` bytes. `is_new` means that it was never
  * written. */
-int terraform_room_check(const struct terraform_room *room, bool is_new, uint64_t growth,
+int terraform_usage_check(const struct terraform_usage *usage, bool is_new, uint64_t growth,
                          struct tt_err *err) TT_MUST_USE;
 /* Returns the number of revisions that a state may keep at this usage. */
-size_t terraform_room_revisions(const struct terraform_room *room);
+size_t terraform_usage_revisions(const struct terraform_usage *usage);
 
 #endif

@@ -29,7 +29,7 @@ static int64_t count_instances(yyjson_val *resources)
     return count;
 }
 
-static bool keep(struct tt_arena *arena, struct tt_str text, struct tt_str *ret_text)
+static bool copy_str(struct tt_arena *arena, struct tt_str text, struct tt_str *ret_text)
 {
     text = tt_str_head(text, TEXT_MAX);
     const char *copy = tt_arena_strndup(arena, text.len > 0 ? text.ptr : "", text.len);
@@ -57,8 +57,8 @@ int terraform_head_read(struct tt_arena *arena, struct tt_str state,
         .serial = tt_json_get_i64(root, "serial", 0),
         .resource_count = is_encrypted ? -1 : count_instances(yyjson_obj_get(root, "resources")),
     };
-    if (!keep(arena, tt_json_get_str(root, "lineage"), &head.lineage) ||
-        !keep(arena, tt_json_get_str(root, "terraform_version"), &head.version)) {
+    if (!copy_str(arena, tt_json_get_str(root, "lineage"), &head.lineage) ||
+        !copy_str(arena, tt_json_get_str(root, "terraform_version"), &head.version)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
     }
     *ret_head = head;
@@ -68,12 +68,12 @@ int terraform_head_read(struct tt_arena *arena, struct tt_str state,
 int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *ret_packed,
                    struct tt_err *err)
 {
-    size_t room = ZSTD_compressBound(state.len);
-    TT_AUTO_FREE char *bytes = tt_try_malloc(room, ZSTD_COMPRESSBOUND(TT_API_TERRAFORM_SIZE_MAX));
+    size_t capacity = ZSTD_compressBound(state.len);
+    TT_AUTO_FREE char *bytes = tt_try_malloc(capacity, ZSTD_COMPRESSBOUND(TT_API_TERRAFORM_SIZE_MAX));
     if (!bytes) {
         return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
     }
-    size_t size = ZSTD_compress(bytes, room, state.ptr, state.len, LEVEL);
+    size_t size = ZSTD_compress(bytes, capacity, state.ptr, state.len, LEVEL);
     if (ZSTD_isError(size)) {
         return TT_FAIL(err, TT_EINTERNAL, "zstd: %s", ZSTD_getErrorName(size));
     }
@@ -92,7 +92,7 @@ int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *r
     return TT_OK;
 }
 
-static int broken(struct tt_err *err)
+static int corrupt(struct tt_err *err)
 {
     return TT_FAIL(err, TT_ECORRUPT, "the stored state cannot be unpacked");
 }
@@ -105,7 +105,7 @@ int terraform_unpack(struct tt_arena *arena, struct tt_str packed, struct tt_str
     unsigned long long state_size =
         size < 0 ? ZSTD_CONTENTSIZE_ERROR : ZSTD_getFrameContentSize(bytes, (size_t)size);
     if (state_size > TT_API_TERRAFORM_SIZE_MAX) { /* the unknown and error values are larger still */
-        return broken(err);
+        return corrupt(err);
     }
     char *state = tt_arena_alloc(arena, (size_t)state_size + 1);
     if (!state) {
@@ -113,7 +113,7 @@ int terraform_unpack(struct tt_arena *arena, struct tt_str packed, struct tt_str
     }
     size_t done = ZSTD_decompress(state, (size_t)state_size, bytes, (size_t)size);
     if (done != state_size) {
-        return broken(err);
+        return corrupt(err);
     }
     *ret_state = tt_str(state, done);
     return TT_OK;

@@ -27,7 +27,7 @@ enum {
 
 /* ---- state ---- */
 
-static int make_state(struct api_request *rq, struct api_write *op, struct tt_object *ret_state,
+static int new_state(struct api_request *rq, struct api_write *op, struct tt_object *ret_state,
                       struct tt_err *err)
 {
     struct tt_str subresource = rq->path.subresource;
@@ -37,7 +37,7 @@ static int make_state(struct api_request *rq, struct api_write *op, struct tt_ob
                        (int)NAME_SIZE_MAX);
     }
     rq->path.subresource = TT_STR("");
-    int r = api_write_authorise(rq, op, TT_VERB_CREATE, err);
+    int r = api_write_authorize(rq, op, TT_VERB_CREATE, err);
     rq->path.subresource = subresource;
     if (r) {
         return r;
@@ -61,13 +61,13 @@ static int load_state(struct api_request *rq, struct api_write *op, struct tt_ob
                       struct tt_err *err)
 {
     op->action = API_WRITE_NOTHING;
-    op->shown = TT_STR("");
-    op->answers_status = true;
+    op->response_text = TT_STR("");
+    op->returns_status = true;
     op->http_status = 200;
     op->old_revision = 0;
     tt_arena_hold_secret(rq->worker->scratch);
     return tt_version_get(op->admission.version, rq->key) ? api_write_load(rq, op, ret_state, err)
-                                                          : make_state(rq, op, ret_state, err);
+                                                          : new_state(rq, op, ret_state, err);
 }
 
 static int save_state(struct api_request *rq, struct api_write *op, struct tt_object *state,
@@ -79,7 +79,7 @@ static int save_state(struct api_request *rq, struct api_write *op, struct tt_ob
     op->action = API_WRITE_PUT;
     op->http_status = 200;
     op->name = rq->path.name;
-    op->uid = api_write_keep(rq, tt_object_uid(state));
+    op->uid = api_write_copy_str(rq, tt_object_uid(state));
     return r;
 }
 
@@ -108,31 +108,31 @@ static int own_size(struct api_request *rq, const struct api_write *op,
 }
 
 /* Checks that the state may grow to `size`. A lock holder was already checked when locking. */
-static int check_room(struct api_request *rq, const struct api_write *op,
-                      const struct tt_object *state, uint64_t size, struct terraform_room *ret_room,
+static int check_quota(struct api_request *rq, const struct api_write *op,
+                      const struct tt_object *state, uint64_t size, struct terraform_usage *ret_usage,
                       struct tt_err *err)
 {
     uint64_t own = 0;
-    int r = terraform_room_look(&op->admission, ret_room, err);
+    int r = terraform_usage_read(&op->admission, ret_usage, err);
     if (r || tt_json_mut_get_str(state->root, "status.lock.id").len > 0) {
         return r;
     }
     r = own_size(rq, op, state, &own, err);
-    return r ? r : terraform_room_check(ret_room, own == 0, size - tt_u64_min(size, own), err);
+    return r ? r : terraform_usage_check(ret_usage, own == 0, size - tt_u64_min(size, own), err);
 }
 
 /* ---- lock ---- */
 
 /* Maps the field names of Terraform's statemgr.LockInfo to those of status.lock. */
 static const struct {
-    const char *theirs, *ours;
+    const char *terraform, *tutti;
 } lock_members[] = {
     {"ID", "id"},           {"Operation", "operation"}, {"Info", "info"}, {"Who", "who"},
     {"Version", "version"}, {"Created", "created"},     {"Path", "path"},
 };
 
 /* Sets up a 423 response that describes the lock holder. */
-static int tell_holder(struct api_request *rq, struct api_write *op, const struct tt_object *state,
+static int respond_locked(struct api_request *rq, struct api_write *op, const struct tt_object *state,
                        struct tt_err *err)
 {
     yyjson_mut_val *lock = tt_json_mut_get(state->root, "status.lock");
@@ -142,20 +142,20 @@ static int tell_holder(struct api_request *rq, struct api_write *op, const struc
     tt_json_begin(&w, &text);
     tt_json_object(&w, NULL);
     for (size_t i = 0; i < sizeof lock_members / sizeof lock_members[0]; i++) {
-        tt_json_str(&w, lock_members[i].theirs, tt_json_mut_get_str(lock, lock_members[i].ours));
+        tt_json_str(&w, lock_members[i].terraform, tt_json_mut_get_str(lock, lock_members[i].tutti));
     }
     tt_json_object_end(&w);
-    op->shown = tt_buf_ok(&text) ? api_write_keep(rq, tt_buf_view(&text)) : TT_STR("");
-    op->shown_splice = 1;
+    op->response_text = tt_buf_ok(&text) ? api_write_copy_str(rq, tt_buf_view(&text)) : TT_STR("");
+    op->response_splice = 1;
     op->old_revision = 0; /* omit resourceVersion */
-    op->answers_status = false;
+    op->returns_status = false;
     op->http_status = LOCKED;
     rq->format = API_FORMAT_JSON;
-    return op->shown.len > 0 ? TT_OK : api_no_memory(err);
+    return op->response_text.len > 0 ? TT_OK : api_no_memory(err);
 }
 
 /* Reports whether the state is unlocked, or locked with this ID. */
-static bool is_open_to(const struct tt_object *state, struct tt_str id)
+static bool lock_allows(const struct tt_object *state, struct tt_str id)
 {
     struct tt_str held = tt_json_mut_get_str(state->root, "status.lock.id");
     return held.len == 0 || tt_str_eq(held, id);
@@ -170,7 +170,7 @@ static int read_lock(struct api_request *rq, const struct api_write *op, yyjson_
                        (int)LOCK_SIZE_MAX);
     }
     int r =
-        tt_json_parse(rq->worker->scratch, op->body, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err);
+        tt_json_parse(rq->worker->scratch, op->body, TT_JSON_DUPLICATES_REJECT, NULL, &doc, err);
     *ret_lock = r ? NULL : yyjson_mut_doc_get_root(doc);
     if (r == TT_OK && tt_json_mut_get_str(*ret_lock, "ID").len == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "the body must specify a lock: {\"ID\": \"...\"}");
@@ -181,16 +181,16 @@ static int read_lock(struct api_request *rq, const struct api_write *op, yyjson_
 /* Uses the server's clock, because the client's is unreliable and Terraform cannot read a lock
  * without a time. */
 static bool set_lock(const struct api_write *op, const struct tt_object *state,
-                     yyjson_mut_val *wanted, struct tt_str holder)
+                     yyjson_mut_val *requested, struct tt_str holder)
 {
     char now[TT_TIME_TEXT_SIZE];
     size_t size = tt_time_format(op->admission.now_ms, now);
     yyjson_mut_val *lock = yyjson_mut_obj(state->doc);
     bool ok = lock != NULL;
     for (size_t i = 0; ok && i < sizeof lock_members / sizeof lock_members[0]; i++) {
-        struct tt_str value = tt_json_mut_get_str(wanted, lock_members[i].theirs);
+        struct tt_str value = tt_json_mut_get_str(requested, lock_members[i].terraform);
         ok = value.len == 0 ||
-             tt_json_put_str(state->doc, lock, tt_str_c(lock_members[i].ours), value);
+             tt_json_put_str(state->doc, lock, tt_str_c(lock_members[i].tutti), value);
     }
     return ok && tt_json_put_str(state->doc, lock, TT_STR("created"), tt_str(now, size)) &&
            tt_json_put_str(state->doc, lock, TT_STR("holder"), holder) &&
@@ -199,25 +199,25 @@ static bool set_lock(const struct api_write *op, const struct tt_object *state,
 
 static int admit_lock(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
-    struct terraform_room room;
-    yyjson_mut_val *wanted = NULL;
+    struct terraform_usage usage;
+    yyjson_mut_val *requested = NULL;
     struct tt_object state = {.root = NULL};
-    int r = read_lock(rq, op, &wanted, err);
+    int r = read_lock(rq, op, &requested, err);
     r = r ? r : load_state(rq, op, &state, err);
     if (r) {
         return r;
     }
     struct tt_str held = tt_json_mut_get_str(state.root, "status.lock.id");
     if (held.len > 0) { /* the same ID means a retry after a lost response */
-        return is_open_to(&state, tt_json_mut_get_str(wanted, "ID"))
+        return lock_allows(&state, tt_json_mut_get_str(requested, "ID"))
                    ? TT_OK
-                   : tell_holder(rq, op, &state, err);
+                   : respond_locked(rq, op, &state, err);
     }
-    r = check_room(rq, op, &state, TERRAFORM_PACKED_SIZE_MAX, &room, err);
+    r = check_quota(rq, op, &state, TERRAFORM_PACKED_SIZE_MAX, &usage, err);
     if (r) {
         return r;
     }
-    return set_lock(op, &state, wanted, rq->subject.user) ? save_state(rq, op, &state, err)
+    return set_lock(op, &state, requested, rq->subject.user) ? save_state(rq, op, &state, err)
                                                           : api_no_memory(err);
 }
 
@@ -242,8 +242,8 @@ static int admit_unlock(struct api_request *rq, struct api_write *op, struct tt_
     if (r) {
         return r;
     }
-    if (!is_forced && !is_open_to(&state, tt_json_mut_get_str(named, "ID"))) {
-        return tell_holder(rq, op, &state, err);
+    if (!is_forced && !lock_allows(&state, tt_json_mut_get_str(named, "ID"))) {
+        return respond_locked(rq, op, &state, err);
     }
     return tt_json_remove_path(state.root, "status.lock") ? save_state(rq, op, &state, err)
                                                           : TT_OK; /* already unlocked */
@@ -290,21 +290,21 @@ static int write_body(struct api_request *rq, struct tt_str state, struct tt_str
     tt_json_str(&w, "writer", rq->subject.user);
     tt_json_str(&w, "content", packed);
     tt_json_object_end(&w);
-    *ret_body = tt_buf_ok(text) ? api_write_keep(rq, tt_buf_view(text)) : TT_STR("");
+    *ret_body = tt_buf_ok(text) ? api_write_copy_str(rq, tt_buf_view(text)) : TT_STR("");
     return ret_body->len > 0 ? TT_OK : api_no_memory(err);
 }
 
 /* Appends the revision's name to status.revisions, and deletes the oldest revisions. */
-static int turn_over(struct api_request *rq, struct api_write *op, const struct tt_object *state,
+static int rotate_revisions(struct api_request *rq, struct api_write *op, const struct tt_object *state,
                      struct tt_str name, struct tt_err *err)
 {
     yyjson_mut_val *names = tt_json_mut_get(state->root, "status.revisions");
-    struct terraform_room room;
-    int r = check_room(rq, op, state, op->body.len, &room, err);
+    struct terraform_usage usage;
+    int r = check_quota(rq, op, state, op->body.len, &usage, err);
     if (r) {
         return r;
     }
-    size_t max = terraform_room_revisions(&room);
+    size_t max = terraform_usage_revisions(&usage);
     if (!names) {
         names = yyjson_mut_arr(state->doc);
         if (!names || !tt_json_set(state->doc, state->root, "status.revisions", names)) {
@@ -315,7 +315,7 @@ static int turn_over(struct api_request *rq, struct api_write *op, const struct 
         struct tt_txn_op drop = {.kind = TT_OP_DELETE};
         struct tt_str oldest = tt_json_mut_str_of(yyjson_mut_arr_remove_first(names));
         r = terraform_revision_key(rq, rq->worker->scratch, oldest, &drop.key, err);
-        r = r ? r : tt_admission_also(&op->admission, &drop, err);
+        r = r ? r : tt_admission_add_op(&op->admission, &drop, err);
     }
     if (r) {
         return r;
@@ -324,7 +324,7 @@ static int turn_over(struct api_request *rq, struct api_write *op, const struct 
                                                                              : api_no_memory(err);
 }
 
-static int describe(struct api_write *op, const struct tt_object *state,
+static int update_status(struct api_write *op, const struct tt_object *state,
                     const struct tt_object *revision, struct tt_err *err)
 {
     static const char *const same[] = {"serial", "lineage", "terraformVersion", "resources", "size",
@@ -377,7 +377,7 @@ static int add_revision(struct api_request *rq, struct api_write *op, const stru
     put.value.bytes = tt_str(copy, text->len);
     r = tt_value_seal(rq->worker->api->config.sealer, rq->worker->scratch, put.key, &put.value,
                       err);
-    return r ? r : tt_admission_also(&op->admission, &put, err);
+    return r ? r : tt_admission_add_op(&op->admission, &put, err);
 }
 
 static int read_revision(struct api_request *rq, const struct api_write *op,
@@ -398,8 +398,8 @@ static int admit_write(struct api_request *rq, struct api_write *op, struct tt_e
     if (r) {
         return r;
     }
-    if (!is_open_to(&state, rq->query.lock_id)) {
-        return tell_holder(rq, op, &state, err);
+    if (!lock_allows(&state, rq->query.lock_id)) {
+        return respond_locked(rq, op, &state, err);
     }
     if (tt_str_eq(tt_json_mut_get_str(state.root, "status.digest"),
                   tt_json_mut_get_str(revision.root, "digest"))) {
@@ -411,8 +411,8 @@ static int admit_write(struct api_request *rq, struct api_write *op, struct tt_e
     if (!name) {
         return api_no_memory(err);
     }
-    r = turn_over(rq, op, &state, tt_str_c(name), err);
-    r = r ? r : describe(op, &state, &revision, err);
+    r = rotate_revisions(rq, op, &state, tt_str_c(name), err);
+    r = r ? r : update_status(op, &state, &revision, err);
     r = r ? r : save_state(rq, op, &state, err);
     return r ? r : add_revision(rq, op, &state, &revision, tt_str_c(name), err);
 }

@@ -9,7 +9,7 @@ static void role_ref(struct cell *cell)
     tt_buf_str(cell->buf, tt_json_get_str(ref, "name"));
 }
 
-static void bound(struct cell *cell, const char *kind)
+static void list_subjects(struct cell *cell, const char *kind)
 {
     size_t i, n, shown = 0;
     yyjson_val *subject;
@@ -28,17 +28,17 @@ static void bound(struct cell *cell, const char *kind)
 
 static void bound_users(struct cell *cell)
 {
-    bound(cell, "User");
+    list_subjects(cell, "User");
 }
 
 static void bound_groups(struct cell *cell)
 {
-    bound(cell, "Group");
+    list_subjects(cell, "Group");
 }
 
 static void bound_accounts(struct cell *cell)
 {
-    bound(cell, "ServiceAccount");
+    list_subjects(cell, "ServiceAccount");
 }
 
 const struct cell_rendering kinds_cells_auth[] = {

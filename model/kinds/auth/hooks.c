@@ -16,11 +16,11 @@ static const struct tt_kind_hooks kinds[] = {
      .stack_rejection = "the client that needs a certificate requests it"},
 };
 
-static const struct tt_rule *const rules[] = {kinds_rules_rbac, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_rbac, NULL};
 
 const struct tt_area kinds_area_auth = {
     .kinds = kinds,
     .kind_count = sizeof kinds / sizeof kinds[0],
-    .rules = rules,
+    .validators = validators,
     .cells = kinds_cells_auth,
 };

@@ -23,13 +23,13 @@ static void check_policy_rule(struct rule_check *ctx, yyjson_mut_val *rule, bool
     if (has_urls && is_namespaced) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "nonResourceURLs",
                    "Invalid value: %s: namespaced rules cannot apply to non-resource URLs",
-                   rule_show(ctx, yyjson_mut_obj_get(rule, "nonResourceURLs")));
+                   rule_format_value(ctx, yyjson_mut_obj_get(rule, "nonResourceURLs")));
     }
     if (has_urls && groups + resources + count_of(rule, "resourceNames") > 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "nonResourceURLs",
                    "Invalid value: %s: rules cannot apply to both regular resources and "
                    "non-resource URLs",
-                   rule_show(ctx, yyjson_mut_obj_get(rule, "nonResourceURLs")));
+                   rule_format_value(ctx, yyjson_mut_obj_get(rule, "nonResourceURLs")));
     }
     if (!has_urls && groups == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "apiGroups",
@@ -53,14 +53,14 @@ static void check_policy_rules(struct rule_check *ctx, yyjson_mut_val *role, boo
     }
 }
 
-static void role_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_role(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
     (void)path; /* always the root */
     check_policy_rules(ctx, val, true);
 }
 
-static void cluster_role_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_cluster_role(struct rule_check *ctx, yyjson_mut_val *val,
                                const struct tt_field_path *path)
 {
     yyjson_mut_val *aggregation = yyjson_mut_obj_get(val, "aggregationRule");
@@ -72,7 +72,7 @@ static void cluster_role_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static bool is(yyjson_mut_val *val, const char *name, const char *text)
+static bool field_equals(yyjson_mut_val *val, const char *name, const char *text)
 {
     struct tt_str found = tt_json_mut_str_of(yyjson_mut_obj_get(val, name));
     return tt_str_eq_c(found.ptr ? found : TT_STR(""), text);
@@ -80,23 +80,23 @@ static bool is(yyjson_mut_val *val, const char *name, const char *text)
 
 /* ---- bindings ---- */
 
-static bool fill_group(yyjson_mut_doc *doc, yyjson_mut_val *val, bool is_account)
+static bool default_group(yyjson_mut_doc *doc, yyjson_mut_val *val, bool is_account)
 {
-    return !yyjson_mut_is_obj(val) || is_account || !is(val, "apiGroup", "") ||
+    return !yyjson_mut_is_obj(val) || is_account || !field_equals(val, "apiGroup", "") ||
            tt_json_put_str(doc, val, TT_STR("apiGroup"), TT_STR(RBAC_GROUP));
 }
 
-static bool binding_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_binding(struct rule_default *ctx, yyjson_mut_val *val)
 {
     size_t i, n;
     yyjson_mut_val *subject;
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "subjects"), i, n, subject)
     {
-        if (!fill_group(ctx->doc, subject, is(subject, "kind", "ServiceAccount"))) {
+        if (!default_group(ctx->doc, subject, field_equals(subject, "kind", "ServiceAccount"))) {
             return false;
         }
     }
-    return fill_group(ctx->doc, yyjson_mut_obj_get(val, "roleRef"), false);
+    return default_group(ctx->doc, yyjson_mut_obj_get(val, "roleRef"), false);
 }
 
 static void check_name(struct rule_check *ctx, yyjson_mut_val *val,
@@ -108,34 +108,34 @@ static void check_name(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "name", "Required value");
     } else if (why != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "name", "Invalid value: %s: %s",
-                   rule_show(ctx, yyjson_mut_obj_get(val, "name")), why);
+                   rule_format_value(ctx, yyjson_mut_obj_get(val, "name")), why);
     }
 }
 
 static void check_group(struct rule_check *ctx, yyjson_mut_val *val, const char *group,
                         const struct tt_field_path *path)
 {
-    if (!is(val, "apiGroup", group)) {
+    if (!field_equals(val, "apiGroup", group)) {
         rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "apiGroup",
                    "Unsupported value: %s: supported values: \"%s\"",
-                   rule_show(ctx, yyjson_mut_obj_get(val, "apiGroup")), group);
+                   rule_format_value(ctx, yyjson_mut_obj_get(val, "apiGroup")), group);
     }
 }
 
 static void check_subject(struct rule_check *ctx, yyjson_mut_val *subject, bool is_namespaced,
                           const struct tt_field_path *path)
 {
-    bool is_account = is(subject, "kind", "ServiceAccount");
-    if (!is_account && !is(subject, "kind", "User") && !is(subject, "kind", "Group")) {
+    bool is_account = field_equals(subject, "kind", "ServiceAccount");
+    if (!is_account && !field_equals(subject, "kind", "User") && !field_equals(subject, "kind", "Group")) {
         rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "kind",
                    "Unsupported value: %s: supported values: \"ServiceAccount\", \"User\", "
                    "\"Group\"",
-                   rule_show(ctx, yyjson_mut_obj_get(subject, "kind")));
+                   rule_format_value(ctx, yyjson_mut_obj_get(subject, "kind")));
         return;
     }
     check_name(ctx, subject, is_account ? format_dns1123_subdomain : NULL, path);
     check_group(ctx, subject, is_account ? "" : RBAC_GROUP, path);
-    if (is_account && !is_namespaced && is(subject, "namespace", "")) {
+    if (is_account && !is_namespaced && field_equals(subject, "namespace", "")) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "namespace", "Required value");
     }
 }
@@ -148,10 +148,10 @@ static void check_binding(struct rule_check *ctx, yyjson_mut_val *val, bool is_n
     size_t i, n;
     if (yyjson_mut_is_obj(ref)) {
         check_group(ctx, ref, RBAC_GROUP, &ref_path);
-        if (!is(ref, "kind", "ClusterRole") && (!is_namespaced || !is(ref, "kind", "Role"))) {
+        if (!field_equals(ref, "kind", "ClusterRole") && (!is_namespaced || !field_equals(ref, "kind", "Role"))) {
             rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, &ref_path, "kind",
                        "Unsupported value: %s: supported values: %s\"ClusterRole\"",
-                       rule_show(ctx, yyjson_mut_obj_get(ref, "kind")),
+                       rule_format_value(ctx, yyjson_mut_obj_get(ref, "kind")),
                        is_namespaced ? "\"Role\", " : "");
         }
         check_name(ctx, ref, format_path_segment, &ref_path);
@@ -163,14 +163,14 @@ static void check_binding(struct rule_check *ctx, yyjson_mut_val *val, bool is_n
     }
 }
 
-static void role_binding_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_role_binding(struct rule_check *ctx, yyjson_mut_val *val,
                                const struct tt_field_path *path)
 {
     (void)path; /* always the root */
     check_binding(ctx, val, true);
 }
 
-static void cluster_role_binding_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_cluster_role_binding(struct rule_check *ctx, yyjson_mut_val *val,
                                        const struct tt_field_path *path)
 {
     (void)path; /* always the root */
@@ -179,19 +179,19 @@ static void cluster_role_binding_check(struct rule_check *ctx, yyjson_mut_val *v
 
 /* Rejects a change of roleRef, because permission to change the subjects was checked against that
  * role. */
-static void binding_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_binding_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     yyjson_mut_val *ref = yyjson_mut_obj_get(val, "roleRef");
     if (!tt_json_equal(ref, yyjson_mut_obj_get(old, "roleRef"))) {
         rule_cause(ctx, TT_ISSUE_INVALID, NULL, "roleRef",
-                   "Invalid value: %s: cannot change roleRef", rule_show(ctx, ref));
+                   "Invalid value: %s: cannot change roleRef", rule_format_value(ctx, ref));
     }
 }
 
-const struct tt_rule kinds_rules_rbac[] = {
-    {"role", NULL, role_check, NULL},
-    {"clusterRole", NULL, cluster_role_check, NULL},
-    {"roleBinding", binding_fill, role_binding_check, binding_update},
-    {"clusterRoleBinding", binding_fill, cluster_role_binding_check, binding_update},
+const struct tt_rule kinds_validate_rbac[] = {
+    {"role", NULL, validate_role, NULL},
+    {"clusterRole", NULL, validate_cluster_role, NULL},
+    {"roleBinding", default_binding, validate_role_binding, validate_binding_update},
+    {"clusterRoleBinding", default_binding, validate_cluster_role_binding, validate_binding_update},
     {.name = NULL},
 };

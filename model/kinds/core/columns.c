@@ -32,9 +32,9 @@ static void pod_ready(struct cell *cell)
     statuses = tt_json_get(cell->root, "status.initContainerStatuses");
     yyjson_arr_foreach(inits, i, n, init)
     {
-        bool goes_on = tt_pod_goes_on(init);
-        total += goes_on;
-        ready += goes_on && yyjson_get_bool(yyjson_obj_get(yyjson_arr_get(statuses, i), "ready"));
+        bool is_sidecar = tt_pod_is_sidecar(init);
+        total += is_sidecar;
+        ready += is_sidecar && yyjson_get_bool(yyjson_obj_get(yyjson_arr_get(statuses, i), "ready"));
     }
     tt_buf_printf(cell->buf, "%zu/%zu", ready, total);
 }
@@ -62,17 +62,17 @@ static bool init_reason(struct cell *cell, struct tt_buf *reason)
     size_t total = yyjson_arr_size(specs), i, n;
     yyjson_arr_foreach(list, i, n, status)
     {
-        yyjson_val *ended = tt_json_get(status, "state.terminated");
+        yyjson_val *terminated = tt_json_get(status, "state.terminated");
         struct tt_str waiting = tt_json_get_str(status, "state.waiting.reason");
-        bool serves = tt_pod_goes_on(yyjson_arr_get(specs, i)) &&
+        bool is_started_sidecar = tt_pod_is_sidecar(yyjson_arr_get(specs, i)) &&
                       yyjson_get_bool(yyjson_obj_get(status, "started"));
-        if (serves || (ended != NULL && tt_json_get_i64(ended, "exitCode", 0) == 0)) {
+        if (is_started_sidecar || (terminated != NULL && tt_json_get_i64(terminated, "exitCode", 0) == 0)) {
             continue;
         }
-        if (ended != NULL) {
+        if (terminated != NULL) {
             TT_AUTO_BUF struct tt_buf why;
             tt_buf_init(&why, 1024);
-            terminated_text(&why, ended);
+            terminated_text(&why, terminated);
             tt_buf_reset(reason);
             tt_buf_printf(reason, "Init:%.*s", TT_STR_ARG(tt_buf_view(&why)));
         } else if (waiting.len > 0 && !tt_str_eq(waiting, TT_STR("PodInitializing"))) {
@@ -96,12 +96,12 @@ static void container_reason(struct cell *cell, struct tt_buf *reason)
     for (size_t i = yyjson_arr_size(list); i-- > 0;) {
         yyjson_val *status = yyjson_arr_get(list, i);
         struct tt_str waiting = tt_json_get_str(status, "state.waiting.reason");
-        yyjson_val *ended = tt_json_get(status, "state.terminated");
+        yyjson_val *terminated = tt_json_get(status, "state.terminated");
         if (waiting.len > 0) {
             tt_buf_reset(reason);
             tt_buf_str(reason, waiting);
-        } else if (ended != NULL) {
-            terminated_text(reason, ended);
+        } else if (terminated != NULL) {
+            terminated_text(reason, terminated);
         } else if (yyjson_get_bool(yyjson_obj_get(status, "ready"))) {
             running = true;
         }
@@ -330,14 +330,14 @@ static void event_first_seen(struct cell *cell)
 
 static void event_object(struct cell *cell)
 {
-    yyjson_val *about = yyjson_obj_get(cell->root, "involvedObject");
-    struct tt_str kind = tt_json_get_str(about, "kind");
+    yyjson_val *involved = yyjson_obj_get(cell->root, "involvedObject");
+    struct tt_str kind = tt_json_get_str(involved, "kind");
     for (size_t i = 0; i < kind.len; i++) {
         char c = kind.ptr[i];
         tt_buf_char(cell->buf, (char)(c >= 'A' && c <= 'Z' ? c | 0x20 : c));
     }
     tt_buf_char(cell->buf, '/');
-    tt_buf_str(cell->buf, tt_json_get_str(about, "name"));
+    tt_buf_str(cell->buf, tt_json_get_str(involved, "name"));
 }
 
 static void event_source(struct cell *cell)
@@ -385,10 +385,10 @@ static void quota(struct cell *cell, bool of_limits)
     }
     qsort(names, count, sizeof names[0], by_name);
     for (i = 0; i < count; i++) {
-        struct tt_str is = tt_json_str_of(yyjson_obj_getn(used, names[i].ptr, names[i].len));
-        struct tt_str most = tt_json_str_of(yyjson_obj_getn(hard, names[i].ptr, names[i].len));
+        struct tt_str usage = tt_json_str_of(yyjson_obj_getn(used, names[i].ptr, names[i].len));
+        struct tt_str limit = tt_json_str_of(yyjson_obj_getn(hard, names[i].ptr, names[i].len));
         tt_buf_printf(cell->buf, "%s%.*s: %.*s/%.*s", i > 0 ? ", " : "", TT_STR_ARG(names[i]),
-                      TT_STR_ARG(is.len > 0 ? is : TT_STR("0")), TT_STR_ARG(most));
+                      TT_STR_ARG(usage.len > 0 ? usage : TT_STR("0")), TT_STR_ARG(limit));
     }
 }
 

@@ -20,7 +20,7 @@ enum {
     BURST = 25,
     REFILL_MS = 60000,
     TRIES_MAX = 5,
-    LOOK_FOR_ROOM = 64,
+    EVICT_SCAN_MAX = 64,
     KEY_SIZE_MAX = 8192,
     NAME_PREFIX_MAX = 236, /* followed by a dot and 16 digits */
 };
@@ -31,19 +31,19 @@ struct entry {
     struct tt_list wait;   /* in waiting, or unlinked */
     bool is_waiting;       /* queued; never while taken */
     bool is_taken;         /* held by the recorder until completed */
-    bool is_noted;         /* occurred again while taken */
+    bool is_dirty;         /* occurred again while taken */
     unsigned tries;        /* consecutive failures; < TRIES_MAX between calls */
     size_t key_size;       /* excluding the NUL */
     char key[];            /* NUL-terminated; backs the event's strings */
 };
-struct allowance {
+struct token_bucket {
     struct tt_list age;   /* in objects_by_age */
     uint64_t refilled_ms; /* wall clock time of the last whole refill */
     unsigned left;        /* remaining writes; <= BURST */
     size_t key_size;      /* excluding the NUL */
     char key[];           /* the object part of an entry's key */
 };
-struct tt_event_book {
+struct tt_event_aggregator {
     char *host;                    /* owned; "" for none */
     uint64_t seed;                 /* mixed into Event names */
     struct tt_map *events;         /* key -> entry, owned */
@@ -57,70 +57,70 @@ struct tt_event_book {
 
 /* ---- rate limiting ---- */
 
-static struct allowance *allowance_new(struct tt_event_book *book, struct tt_str key,
+static struct token_bucket *bucket_new(struct tt_event_aggregator *aggregator, struct tt_str key,
                                        uint64_t now_ms)
 {
-    if (tt_map_count(book->objects) == OBJECTS_MAX) {
-        struct tt_list *oldest = tt_list_pop_front(&book->objects_by_age);
+    if (tt_map_count(aggregator->objects) == OBJECTS_MAX) {
+        struct tt_list *oldest = tt_list_pop_front(&aggregator->objects_by_age);
         TT_ASSERT(oldest != NULL); /* the list holds every bucket */
-        struct allowance *gone = TT_CONTAINER_OF(oldest, struct allowance, age);
-        (void)tt_map_remove(book->objects, tt_str(gone->key, gone->key_size));
+        struct token_bucket *evicted = TT_CONTAINER_OF(oldest, struct token_bucket, age);
+        (void)tt_map_remove(aggregator->objects, tt_str(evicted->key, evicted->key_size));
     }
-    struct allowance *allowance = tt_xcalloc(1, sizeof *allowance + key.len + 1);
-    allowance->key_size = key.len;
-    memcpy(allowance->key, key.ptr, key.len);
-    allowance->left = BURST;
-    allowance->refilled_ms = now_ms;
-    tt_list_push_back(&book->objects_by_age, &allowance->age);
-    int r = tt_map_set(book->objects, key, allowance, NULL);
+    struct token_bucket *token_bucket = tt_xcalloc(1, sizeof *token_bucket + key.len + 1);
+    token_bucket->key_size = key.len;
+    memcpy(token_bucket->key, key.ptr, key.len);
+    token_bucket->left = BURST;
+    token_bucket->refilled_ms = now_ms;
+    tt_list_push_back(&aggregator->objects_by_age, &token_bucket->age);
+    int r = tt_map_set(aggregator->objects, key, token_bucket, NULL);
     TT_ASSERT(r == TT_OK); /* the map is below its limit */
-    return allowance;
+    return token_bucket;
 }
 
 /* Takes one token from the object's bucket. Returns false if the bucket is empty. */
-static bool allow(struct tt_event_book *book, struct tt_str object, uint64_t now_ms)
+static bool take_token(struct tt_event_aggregator *aggregator, struct tt_str object, uint64_t now_ms)
 {
-    struct allowance *allowance = tt_map_get(book->objects, object);
-    if (allowance == NULL) {
-        allowance = allowance_new(book, object, now_ms);
+    struct token_bucket *token_bucket = tt_map_get(aggregator->objects, object);
+    if (token_bucket == NULL) {
+        token_bucket = bucket_new(aggregator, object, now_ms);
     }
-    tt_list_remove(&allowance->age);
-    tt_list_push_back(&book->objects_by_age, &allowance->age);
-    uint64_t passed_ms = now_ms > allowance->refilled_ms ? now_ms - allowance->refilled_ms : 0;
+    tt_list_remove(&token_bucket->age);
+    tt_list_push_back(&aggregator->objects_by_age, &token_bucket->age);
+    uint64_t passed_ms = now_ms > token_bucket->refilled_ms ? now_ms - token_bucket->refilled_ms : 0;
     uint64_t more = passed_ms / REFILL_MS;
     if (more > 0) {
-        allowance->refilled_ms += more * REFILL_MS;
-        allowance->left = more > BURST - allowance->left ? BURST : allowance->left + (unsigned)more;
+        token_bucket->refilled_ms += more * REFILL_MS;
+        token_bucket->left = more > BURST - token_bucket->left ? BURST : token_bucket->left + (unsigned)more;
     }
-    if (allowance->left == 0) {
+    if (token_bucket->left == 0) {
         return false;
     }
-    allowance->left--;
+    token_bucket->left--;
     return true;
 }
 
 /* ---- entries ---- */
 
 /* Writes the deduplication key. Its first *ret_object_size bytes identify the object. */
-static void write_key(struct tt_buf *buf, const struct tt_event_note *note, size_t *ret_object_size)
+static void write_key(struct tt_buf *buf, const struct tt_event_occurrence *occurrence, size_t *ret_object_size)
 {
-    struct tt_str message = note->message;
+    struct tt_str message = occurrence->message;
     if (message.len > TT_EVENT_MESSAGE_MAX) {
         message.len = TT_EVENT_MESSAGE_MAX;
-        while (message.len > 0 && ((uint8_t)note->message.ptr[message.len] & 0xc0u) == 0x80u) {
+        while (message.len > 0 && ((uint8_t)occurrence->message.ptr[message.len] & 0xc0u) == 0x80u) {
             message.len--; /* do not split a UTF-8 character */
         }
     }
-    tt_buf_printf(buf, "%.*s\n%.*s\n%.*s\n%.*s\n%.*s\n", TT_STR_ARG(note->api_version),
-                  TT_STR_ARG(note->kind), TT_STR_ARG(note->ns), TT_STR_ARG(note->name),
-                  TT_STR_ARG(note->uid));
+    tt_buf_printf(buf, "%.*s\n%.*s\n%.*s\n%.*s\n%.*s\n", TT_STR_ARG(occurrence->api_version),
+                  TT_STR_ARG(occurrence->kind), TT_STR_ARG(occurrence->ns), TT_STR_ARG(occurrence->name),
+                  TT_STR_ARG(occurrence->uid));
     *ret_object_size = buf->len;
-    tt_buf_printf(buf, "%.*s\n%s\n%s\n%s\n", TT_STR_ARG(note->field_path), note->component,
-                  note->warning ? "Warning" : "Normal", note->reason);
+    tt_buf_printf(buf, "%.*s\n%s\n%s\n%s\n", TT_STR_ARG(occurrence->field_path), occurrence->component,
+                  occurrence->warning ? "Warning" : "Normal", occurrence->reason);
     tt_buf_str(buf, message);
 }
 
-static void cut_parts(struct entry *entry)
+static void split_key(struct entry *entry)
 {
     struct tt_str rest = tt_str(entry->key, entry->key_size);
     struct tt_event *event = &entry->event;
@@ -128,18 +128,18 @@ static void cut_parts(struct entry *entry)
                                     &event->object_name, &event->uid,  &event->field_path,
                                     &event->component,   &event->type, &event->reason};
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        bool there = tt_str_cut(&rest, '\n', parts[i]);
-        TT_ASSERT(there);
+        bool found = tt_str_cut(&rest, '\n', parts[i]);
+        TT_ASSERT(found);
     }
     event->message = rest;
 }
 
 /* Starts a new Event with a unique name and a count of 0. */
-static void begin(struct tt_event_book *book, struct entry *entry, uint64_t now_ms)
+static void start_event(struct tt_event_aggregator *aggregator, struct entry *entry, uint64_t now_ms)
 {
     struct tt_event *event = &entry->event;
     uint64_t hash = tt_fnv1a(TT_FNV_OFFSET_BASIS, entry->key, entry->key_size);
-    hash = tt_fnv1a(hash, &book->seed, sizeof book->seed);
+    hash = tt_fnv1a(hash, &aggregator->seed, sizeof aggregator->seed);
     hash = tt_fnv1a(hash, &now_ms, sizeof now_ms);
     struct tt_str prefix = tt_str_head(event->object_name, NAME_PREFIX_MAX);
     (void)snprintf(event->name, sizeof event->name, "%.*s.%016llx", TT_STR_ARG(prefix),
@@ -149,96 +149,96 @@ static void begin(struct tt_event_book *book, struct entry *entry, uint64_t now_
     event->exists = false;
 }
 
-static struct entry *entry_new(struct tt_event_book *book, struct tt_str key)
+static struct entry *entry_new(struct tt_event_aggregator *aggregator, struct tt_str key)
 {
     struct entry *entry = tt_xcalloc(1, sizeof *entry + key.len + 1);
     entry->key_size = key.len;
     memcpy(entry->key, key.ptr, key.len);
-    cut_parts(entry);
+    split_key(entry);
     entry->event.ns = entry->event.object_ns.len > 0 ? entry->event.object_ns : TT_STR("default");
     tt_list_init(&entry->wait);
-    tt_list_push_back(&book->by_age, &entry->age);
-    int r = tt_map_set(book->events, key, entry, NULL);
+    tt_list_push_back(&aggregator->by_age, &entry->age);
+    int r = tt_map_set(aggregator->events, key, entry, NULL);
     TT_ASSERT(r == TT_OK); /* the map is below its limit */
     return entry;
 }
 
-static bool make_room(struct tt_event_book *book)
+static bool evict_if_full(struct tt_event_aggregator *aggregator)
 {
-    struct tt_list *node = book->by_age.next;
-    if (tt_map_count(book->events) < EVENTS_MAX) {
+    struct tt_list *node = aggregator->by_age.next;
+    if (tt_map_count(aggregator->events) < EVENTS_MAX) {
         return true;
     }
-    for (size_t i = 0; i < LOOK_FOR_ROOM && node != &book->by_age; i++, node = node->next) {
+    for (size_t i = 0; i < EVICT_SCAN_MAX && node != &aggregator->by_age; i++, node = node->next) {
         struct entry *entry = TT_CONTAINER_OF(node, struct entry, age);
         if (!entry->is_waiting && !entry->is_taken) {
             tt_list_remove(&entry->age);
-            return tt_map_remove(book->events, tt_str(entry->key, entry->key_size));
+            return tt_map_remove(aggregator->events, tt_str(entry->key, entry->key_size));
         }
     }
     return false;
 }
 
-static void queue(struct tt_event_book *book, struct entry *entry)
+static void queue(struct tt_event_aggregator *aggregator, struct entry *entry)
 {
     entry->is_waiting = true;
-    tt_list_push_back(&book->waiting, &entry->wait);
-    book->waiting_count++;
+    tt_list_push_back(&aggregator->waiting, &entry->wait);
+    aggregator->waiting_count++;
 }
 
-static struct entry *entry_of(struct tt_event_book *book, struct tt_str key, uint64_t now_ms)
+static struct entry *entry_of(struct tt_event_aggregator *aggregator, struct tt_str key, uint64_t now_ms)
 {
-    struct entry *entry = tt_map_get(book->events, key);
-    if (entry == NULL && make_room(book)) {
-        entry = entry_new(book, key);
-        begin(book, entry, now_ms);
+    struct entry *entry = tt_map_get(aggregator->events, key);
+    if (entry == NULL && evict_if_full(aggregator)) {
+        entry = entry_new(aggregator, key);
+        start_event(aggregator, entry, now_ms);
     } else if (entry != NULL && !entry->is_taken && now_ms > entry->event.last_ms &&
                now_ms - entry->event.last_ms >= TT_EVENT_TTL_MS) {
-        begin(book, entry, now_ms); /* the stored Event has expired */
+        start_event(aggregator, entry, now_ms); /* the stored Event has expired */
     }
     return entry;
 }
 
-void tt_event_book_note(struct tt_event_book *book, const struct tt_event_note *note,
+void tt_event_aggregator_record(struct tt_event_aggregator *aggregator, const struct tt_event_occurrence *occurrence,
                         uint64_t now_ms)
 {
     TT_AUTO_BUF struct tt_buf key;
     size_t object_size = 0;
     tt_buf_init(&key, KEY_SIZE_MAX);
-    write_key(&key, note, &object_size);
-    struct entry *entry = tt_buf_ok(&key) ? entry_of(book, tt_buf_view(&key), now_ms) : NULL;
+    write_key(&key, occurrence, &object_size);
+    struct entry *entry = tt_buf_ok(&key) ? entry_of(aggregator, tt_buf_view(&key), now_ms) : NULL;
     if (entry == NULL) {
-        book->stats.dropped++;
+        aggregator->stats.dropped++;
         return;
     }
     tt_list_remove(&entry->age);
-    tt_list_push_back(&book->by_age, &entry->age);
+    tt_list_push_back(&aggregator->by_age, &entry->age);
     entry->event.count++;
     entry->event.last_ms = now_ms;
-    if (entry->is_waiting || entry->is_noted) {
+    if (entry->is_waiting || entry->is_dirty) {
         return;
     }
-    if (!allow(book, tt_str(key.ptr, object_size), now_ms)) {
-        book->stats.quieted++;
+    if (!take_token(aggregator, tt_str(key.ptr, object_size), now_ms)) {
+        aggregator->stats.throttled++;
     } else if (entry->is_taken) {
-        entry->is_noted = true;
-    } else if (book->waiting_count == WAITING_MAX) {
-        book->stats.dropped++;
+        entry->is_dirty = true;
+    } else if (aggregator->waiting_count == WAITING_MAX) {
+        aggregator->stats.dropped++;
     } else {
-        queue(book, entry);
+        queue(aggregator, entry);
     }
 }
 
 /* ---- writing ---- */
 
-bool tt_event_book_waits(const struct tt_event_book *book)
+bool tt_event_aggregator_has_pending(const struct tt_event_aggregator *aggregator)
 {
-    return book->waiting_count > 0;
+    return aggregator->waiting_count > 0;
 }
 
-const struct tt_event *tt_event_book_take(struct tt_event_book *book)
+const struct tt_event *tt_event_aggregator_take(struct tt_event_aggregator *aggregator)
 {
-    struct tt_list *node = tt_list_pop_front(&book->waiting);
+    struct tt_list *node = tt_list_pop_front(&aggregator->waiting);
     if (node == NULL) {
         return NULL;
     }
@@ -246,48 +246,48 @@ const struct tt_event *tt_event_book_take(struct tt_event_book *book)
     TT_ASSERT(entry->is_waiting && !entry->is_taken);
     entry->is_waiting = false;
     entry->is_taken = true;
-    book->waiting_count--;
+    aggregator->waiting_count--;
     return &entry->event;
 }
 
-void tt_event_book_settle(struct tt_event_book *book, const struct tt_event *event,
+void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator, const struct tt_event *event,
                           enum tt_event_outcome outcome)
 {
     struct entry *entry = TT_CONTAINER_OF(event, struct entry, event);
     TT_ASSERT(entry->is_taken && !entry->is_waiting);
-    bool again = entry->is_noted;
+    bool requeue = entry->is_dirty;
     entry->is_taken = false;
-    entry->is_noted = false;
+    entry->is_dirty = false;
     switch (outcome) {
     case TT_EVENT_WRITTEN:
-        book->stats.written++;
+        aggregator->stats.written++;
         entry->event.exists = true;
         entry->tries = 0;
         break;
-    case TT_EVENT_GONE:
+    case TT_EVENT_NOT_FOUND:
         entry->event.exists = false;
-        again = ++entry->tries < TRIES_MAX || again; /* a new occurrence always requeues */
+        requeue = ++entry->tries < TRIES_MAX || requeue; /* a new occurrence always requeues */
         break;
-    case TT_EVENT_LATER:
-        again = ++entry->tries < TRIES_MAX || again;
+    case TT_EVENT_RETRY:
+        requeue = ++entry->tries < TRIES_MAX || requeue;
         break;
     case TT_EVENT_DROPPED:
-        book->stats.dropped++;
+        aggregator->stats.dropped++;
         entry->tries = 0;
         break;
     }
     if (entry->tries == TRIES_MAX) {
-        book->stats.dropped++;
+        aggregator->stats.dropped++;
         entry->tries = 0;
     }
-    if (again) {
-        queue(book, entry);
+    if (requeue) {
+        queue(aggregator, entry);
     }
 }
 
-struct tt_event_stats tt_event_book_stats(const struct tt_event_book *book)
+struct tt_event_stats tt_event_aggregator_stats(const struct tt_event_aggregator *aggregator)
 {
-    return book->stats;
+    return aggregator->stats;
 }
 
 static void write_time(struct tt_json_writer *json, const char *key, uint64_t wall_ms)
@@ -315,7 +315,7 @@ static void write_object(struct tt_json_writer *json, const struct tt_event *eve
     tt_json_object_end(json);
 }
 
-void tt_event_write(const struct tt_event_book *book, const struct tt_event *event,
+void tt_event_write(const struct tt_event_aggregator *aggregator, const struct tt_event *event,
                     struct tt_buf *buf)
 {
     struct tt_json_writer json;
@@ -332,8 +332,8 @@ void tt_event_write(const struct tt_event_book *book, const struct tt_event *eve
     tt_json_str(&json, "message", event->message);
     tt_json_object(&json, "source");
     tt_json_str(&json, "component", event->component);
-    if (book->host[0] != '\0') {
-        tt_json_c(&json, "host", book->host);
+    if (aggregator->host[0] != '\0') {
+        tt_json_c(&json, "host", aggregator->host);
     }
     tt_json_object_end(&json);
     write_time(&json, "firstTimestamp", event->first_ms);
@@ -341,7 +341,7 @@ void tt_event_write(const struct tt_event_book *book, const struct tt_event *eve
     tt_json_u64(&json, "count", event->count);
     tt_json_str(&json, "type", event->type);
     tt_json_str(&json, "reportingComponent", event->component);
-    tt_json_c(&json, "reportingInstance", book->host);
+    tt_json_c(&json, "reportingInstance", aggregator->host);
     tt_json_object_end(&json);
 }
 
@@ -357,26 +357,26 @@ void tt_event_write_patch(const struct tt_event *event, struct tt_buf *buf)
 
 /* ---- lifecycle ---- */
 
-struct tt_event_book *tt_event_book_new(struct tt_str host, uint64_t seed)
+struct tt_event_aggregator *tt_event_aggregator_new(struct tt_str host, uint64_t seed)
 {
-    struct tt_event_book *book = TT_NEW(struct tt_event_book);
-    book->host = tt_str_xdup(host);
-    book->seed = seed;
-    book->events = tt_map_new(EVENTS_MAX, tt_free);
-    book->objects = tt_map_new(OBJECTS_MAX, tt_free);
-    tt_list_init(&book->by_age);
-    tt_list_init(&book->waiting);
-    tt_list_init(&book->objects_by_age);
-    return book;
+    struct tt_event_aggregator *aggregator = TT_NEW(struct tt_event_aggregator);
+    aggregator->host = tt_str_xdup(host);
+    aggregator->seed = seed;
+    aggregator->events = tt_map_new(EVENTS_MAX, tt_free);
+    aggregator->objects = tt_map_new(OBJECTS_MAX, tt_free);
+    tt_list_init(&aggregator->by_age);
+    tt_list_init(&aggregator->waiting);
+    tt_list_init(&aggregator->objects_by_age);
+    return aggregator;
 }
 
-void tt_event_book_free(struct tt_event_book *book)
+void tt_event_aggregator_free(struct tt_event_aggregator *aggregator)
 {
-    if (book == NULL) {
+    if (aggregator == NULL) {
         return;
     }
-    tt_map_free(book->events);
-    tt_map_free(book->objects);
-    tt_free(book->host);
-    tt_free(book);
+    tt_map_free(aggregator->events);
+    tt_map_free(aggregator->objects);
+    tt_free(aggregator->host);
+    tt_free(aggregator);
 }

@@ -25,7 +25,7 @@ enum {
 };
 
 /* One occurrence of an event on one object. All strings are borrowed. */
-struct tt_event_note {
+struct tt_event_occurrence {
     struct tt_str api_version; /* of the object: "v1", "apps/v1" */
     struct tt_str kind;        /* of the object: "Pod" */
     struct tt_str ns;          /* "": cluster-scoped; Events go to "default" */
@@ -59,33 +59,33 @@ struct tt_event {
 struct tt_event_stats {
     uint64_t written; /* completed as TT_EVENT_WRITTEN */
     uint64_t dropped; /* discarded occurrences and failed Events */
-    uint64_t quieted; /* occurrences deferred by the rate limit */
+    uint64_t throttled; /* occurrences deferred by the rate limit */
 };
 
-struct tt_event_book;
+struct tt_event_aggregator;
 /* Creates an aggregator. host is the reporting host, or "" for none, and is copied. */
-struct tt_event_book *tt_event_book_new(struct tt_str host, uint64_t seed);
-void tt_event_book_free(struct tt_event_book *book);
-TT_DEFINE_AUTO(tt_event_book)
-void tt_event_book_note(struct tt_event_book *book, const struct tt_event_note *note,
+struct tt_event_aggregator *tt_event_aggregator_new(struct tt_str host, uint64_t seed);
+void tt_event_aggregator_free(struct tt_event_aggregator *aggregator);
+TT_DEFINE_AUTO(tt_event_aggregator)
+void tt_event_aggregator_record(struct tt_event_aggregator *aggregator, const struct tt_event_occurrence *occurrence,
                         uint64_t now_ms);
-bool tt_event_book_waits(const struct tt_event_book *book); /* an Event is queued */
+bool tt_event_aggregator_has_pending(const struct tt_event_aggregator *aggregator); /* an Event is queued */
 /* Dequeues the oldest queued Event, or returns NULL. The caller must pass each taken Event to
  * tt_event_aggregator_complete. */
-const struct tt_event *tt_event_book_take(struct tt_event_book *book);
+const struct tt_event *tt_event_aggregator_take(struct tt_event_aggregator *aggregator);
 enum tt_event_outcome {
     TT_EVENT_WRITTEN,
-    TT_EVENT_LATER, /* dropped after a few attempts */
-    TT_EVENT_GONE,  /* the stored Event was deleted; recreate it */
+    TT_EVENT_RETRY, /* dropped after a few attempts */
+    TT_EVENT_NOT_FOUND,  /* the stored Event was deleted; recreate it */
     TT_EVENT_DROPPED,
 };
-void tt_event_book_settle(struct tt_event_book *book, const struct tt_event *event,
+void tt_event_aggregator_complete(struct tt_event_aggregator *aggregator, const struct tt_event *event,
                           enum tt_event_outcome outcome);
-struct tt_event_stats tt_event_book_stats(const struct tt_event_book *book);
+struct tt_event_stats tt_event_aggregator_stats(const struct tt_event_aggregator *aggregator);
 
 /* tt_event_write writes the whole Event as JSON. tt_event_write_patch writes the merge patch that
  * updates an existing Event. */
-void tt_event_write(const struct tt_event_book *book, const struct tt_event *event,
+void tt_event_write(const struct tt_event_aggregator *aggregator, const struct tt_event *event,
                     struct tt_buf *buf);
 void tt_event_write_patch(const struct tt_event *event, struct tt_buf *buf);
 

@@ -8,13 +8,13 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_rules_core[];
-extern const struct tt_rule kinds_rules_container[];
-extern const struct tt_rule kinds_rules_pod[];
-extern const struct tt_rule kinds_rules_quota[];
-extern const struct tt_rule kinds_rules_resources[];
-extern const struct tt_rule kinds_rules_scheduling[];
-extern const struct tt_rule kinds_rules_volume[];
+extern const struct tt_rule kinds_validate_core[];
+extern const struct tt_rule kinds_validate_container[];
+extern const struct tt_rule kinds_validate_pod[];
+extern const struct tt_rule kinds_validate_quota[];
+extern const struct tt_rule kinds_validate_resources[];
+extern const struct tt_rule kinds_validate_scheduling[];
+extern const struct tt_rule kinds_validate_volume[];
 extern const struct cell_rendering kinds_cells_core[];
 
 #endif

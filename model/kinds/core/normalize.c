@@ -3,7 +3,7 @@
 #include "lib/json/patch.h"
 #include "model/object/strategy.h"
 
-static bool all_text(yyjson_mut_val *map)
+static bool is_string_map(yyjson_mut_val *map)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
@@ -17,12 +17,12 @@ static bool all_text(yyjson_mut_val *map)
 }
 
 /* Entries of stringData override those of data, as clients expect. */
-bool kinds_fold_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret)
+bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret)
 {
     yyjson_mut_val *text = yyjson_mut_obj_get(secret, "stringData");
     yyjson_mut_val *data = yyjson_mut_obj_get(secret, "data"), *key, *item;
     size_t i, n;
-    if (!all_text(text) || (data != NULL && !yyjson_mut_is_obj(data))) {
+    if (!is_string_map(text) || (data != NULL && !yyjson_mut_is_obj(data))) {
         return true;
     }
     if (data == NULL) {
@@ -48,32 +48,32 @@ bool kinds_fold_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret)
 }
 
 /* Moves the deprecated serviceAccount to serviceAccountName, unless that is already set. */
-static bool fold_pod_spec(yyjson_mut_doc *doc, yyjson_mut_val *spec)
+static bool normalize_pod_spec(yyjson_mut_doc *doc, yyjson_mut_val *spec)
 {
-    yyjson_mut_val *older = yyjson_mut_obj_get(spec, "serviceAccount");
-    if (!yyjson_mut_is_str(older)) {
+    yyjson_mut_val *deprecated = yyjson_mut_obj_get(spec, "serviceAccount");
+    if (!yyjson_mut_is_str(deprecated)) {
         return true;
     }
     return (yyjson_mut_obj_get(spec, "serviceAccountName") != NULL ||
-            tt_json_put(doc, spec, TT_STR("serviceAccountName"), tt_json_copy(doc, older))) &&
+            tt_json_put(doc, spec, TT_STR("serviceAccountName"), tt_json_copy(doc, deprecated))) &&
            tt_json_remove(spec, TT_STR("serviceAccount"));
 }
 
-bool kinds_fold_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod)
+bool kinds_normalize_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod)
 {
-    return fold_pod_spec(doc, yyjson_mut_obj_get(pod, "spec"));
+    return normalize_pod_spec(doc, yyjson_mut_obj_get(pod, "spec"));
 }
 
-bool tt_object_fold(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_val *root)
+bool tt_object_normalize(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
-    const struct tt_behaviour *behaviour = tt_kind_behaviour(kind);
+    const struct tt_strategy *strategy = tt_kind_strategy(kind);
     if (root == NULL || !kind->has_strategic) {
         return true; /* custom resources have no deprecated fields */
     }
-    return behaviour->fold != NULL
-               ? behaviour->fold(doc, root)
-               : fold_pod_spec(doc, tt_json_mut_get(root, "spec.template.spec")) &&
-                     fold_pod_spec(doc, tt_json_mut_get(root, "template.spec")) &&
-                     fold_pod_spec(doc,
+    return strategy->normalize != NULL
+               ? strategy->normalize(doc, root)
+               : normalize_pod_spec(doc, tt_json_mut_get(root, "spec.template.spec")) &&
+                     normalize_pod_spec(doc, tt_json_mut_get(root, "template.spec")) &&
+                     normalize_pod_spec(doc,
                                    tt_json_mut_get(root, "spec.jobTemplate.spec.template.spec"));
 }

@@ -13,11 +13,11 @@
 
 /* Normalizes an object of this kind. root may be NULL, partial or unvalidated; malformed fields are
  * left for the server to reject. */
-bool tt_object_fold(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_val *root);
+bool tt_object_normalize(const struct tt_kind *kind, yyjson_mut_doc *doc, yyjson_mut_val *root);
 
 /* The normalizers of Secrets and Pods, for hooks.c. Secret defaulting also uses
  * kinds_normalize_secret. */
-bool kinds_fold_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret);
-bool kinds_fold_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod);
+bool kinds_normalize_secret(yyjson_mut_doc *doc, yyjson_mut_val *secret);
+bool kinds_normalize_pod(yyjson_mut_doc *doc, yyjson_mut_val *pod);
 
 #endif

@@ -29,7 +29,7 @@ struct tt_str tt_pod_account_name(yyjson_mut_val *pod)
 
 /* Reports whether to mount a token. The pod's setting overrides the account's, and the default is
  * true. */
-static bool wants_token(yyjson_mut_val *pod, yyjson_val *account)
+static bool automounts_token(yyjson_mut_val *pod, yyjson_val *account)
 {
     yyjson_mut_val *own = tt_json_mut_get(pod, "spec.automountServiceAccountToken");
     if (yyjson_mut_is_bool(own)) {
@@ -119,16 +119,16 @@ static int add_volume(yyjson_mut_doc *doc, yyjson_mut_val *spec, const char *nam
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     char text[sizeof volume_format + VOLUME_NAME_SIZE];
-    yyjson_mut_doc *made = NULL;
+    yyjson_mut_doc *parsed = NULL;
     int size = snprintf(text, sizeof text, volume_format, name);
     TT_ASSERT(size > 0 && (size_t)size < sizeof text);
-    int r = tt_json_parse(arena, tt_str(text, (size_t)size), TT_JSON_DUPLICATES_REFUSE, NULL, &made,
+    int r = tt_json_parse(arena, tt_str(text, (size_t)size), TT_JSON_DUPLICATES_REJECT, NULL, &parsed,
                           err);
     if (r) {
         return r;
     }
     yyjson_mut_val *volumes = list_of(doc, spec, "volumes");
-    yyjson_mut_val *volume = tt_json_copy(doc, yyjson_mut_doc_get_root(made));
+    yyjson_mut_val *volume = tt_json_copy(doc, yyjson_mut_doc_get_root(parsed));
     return volumes && volume && yyjson_mut_arr_append(volumes, volume)
                ? TT_OK
                : TT_TOO_LARGE(err, "the ServiceAccount volume of the pod");
@@ -139,15 +139,15 @@ static int mount_token(yyjson_mut_doc *doc, yyjson_mut_val *spec, uint64_t rando
 {
     char name[VOLUME_NAME_SIZE];
     bool mounted = false;
-    bool is_there = name_volume(spec, random, name);
+    bool exists = name_volume(spec, random, name);
     int r = mount_in(doc, yyjson_mut_obj_get(spec, "initContainers"), name, &mounted, err);
     if (r == TT_OK) {
         r = mount_in(doc, yyjson_mut_obj_get(spec, "containers"), name, &mounted, err);
     }
-    return r == TT_OK && mounted && !is_there ? add_volume(doc, spec, name, err) : r;
+    return r == TT_OK && mounted && !exists ? add_volume(doc, spec, name, err) : r;
 }
 
-static int take_pull_secrets(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_val *account,
+static int copy_pull_secrets(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_val *account,
                              struct tt_err *err)
 {
     yyjson_val *secrets = yyjson_obj_get(account, "imagePullSecrets");
@@ -161,7 +161,7 @@ static int take_pull_secrets(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_v
                : TT_TOO_LARGE(err, "the ServiceAccount volume of the pod");
 }
 
-int tt_pod_take_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
+int tt_pod_apply_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
                         const struct tt_pod_account *account, struct tt_err *err)
 {
     struct tt_str name = tt_pod_account_name(pod);
@@ -179,8 +179,8 @@ int tt_pod_take_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
         !tt_json_put_str(doc, spec, TT_STR("serviceAccount"), name)) {
         return TT_TOO_LARGE(err, "the ServiceAccount volume of the pod");
     }
-    int r = take_pull_secrets(doc, spec, account->object, err);
-    if (r == TT_OK && account->has_tokens && wants_token(pod, account->object)) {
+    int r = copy_pull_secrets(doc, spec, account->object, err);
+    if (r == TT_OK && account->has_tokens && automounts_token(pod, account->object)) {
         r = mount_token(doc, spec, account->volume_random, err);
     }
     return r;

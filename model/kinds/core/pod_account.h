@@ -26,7 +26,7 @@ struct tt_pod_account {
     struct tt_str ns;   /* for error messages */
     uint64_t volume_random; /* random suffix of the volume name */
 };
-int tt_pod_take_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
+int tt_pod_apply_account(yyjson_mut_doc *doc, yyjson_mut_val *pod,
                         const struct tt_pod_account *account, struct tt_err *err) TT_MUST_USE;
 
 #endif

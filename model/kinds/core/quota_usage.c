@@ -23,7 +23,7 @@ static bool is_core_count(struct tt_str name)
     return false;
 }
 
-bool tt_quota_counts(struct tt_str name, struct tt_object_ref *ret_kind)
+bool tt_quota_is_count(struct tt_str name, struct tt_object_ref *ret_kind)
 {
     *ret_kind = (struct tt_object_ref){.resource = name};
     if (!tt_str_starts(name, TT_STR("count/"))) {
@@ -38,7 +38,7 @@ bool tt_quota_counts(struct tt_str name, struct tt_object_ref *ret_kind)
 
 /* ---- scopes ---- */
 
-static bool reaches_others(yyjson_val *pod)
+static bool has_cross_namespace_affinity(yyjson_val *pod)
 {
     static const char *const places[] = {
         "spec.affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution",
@@ -64,13 +64,13 @@ static bool reaches_others(yyjson_val *pod)
 /* Returns the pod's value for a scope, or "" if the pod is not in the scope. */
 static struct tt_str scope_value(struct tt_str scope, yyjson_val *pod)
 {
-    bool is_effortless = tt_str_eq_c(tt_json_get_str(pod, "status.qosClass"), "BestEffort");
-    bool ends = tt_json_get_i64(pod, "spec.activeDeadlineSeconds", -1) >= 0;
-    bool is_in = (tt_str_eq_c(scope, "BestEffort") && is_effortless) ||
-                 (tt_str_eq_c(scope, "NotBestEffort") && !is_effortless) ||
-                 (tt_str_eq_c(scope, "Terminating") && ends) ||
-                 (tt_str_eq_c(scope, "NotTerminating") && !ends) ||
-                 (tt_str_eq_c(scope, "CrossNamespacePodAffinity") && reaches_others(pod));
+    bool is_best_effort = tt_str_eq_c(tt_json_get_str(pod, "status.qosClass"), "BestEffort");
+    bool has_deadline = tt_json_get_i64(pod, "spec.activeDeadlineSeconds", -1) >= 0;
+    bool is_in = (tt_str_eq_c(scope, "BestEffort") && is_best_effort) ||
+                 (tt_str_eq_c(scope, "NotBestEffort") && !is_best_effort) ||
+                 (tt_str_eq_c(scope, "Terminating") && has_deadline) ||
+                 (tt_str_eq_c(scope, "NotTerminating") && !has_deadline) ||
+                 (tt_str_eq_c(scope, "CrossNamespacePodAffinity") && has_cross_namespace_affinity(pod));
     return tt_str_eq_c(scope, "PriorityClass") ? tt_json_get_str(pod, "spec.priorityClassName")
            : is_in                             ? scope
                                                : TT_STR("");
@@ -93,28 +93,28 @@ static bool is_selected(yyjson_val *expression, yyjson_val *pod)
     return found == tt_str_eq_c(relation, "In");
 }
 
-bool tt_quota_covers(yyjson_val *quota, const struct tt_quota_object *object)
+bool tt_quota_matches(yyjson_val *quota, const struct tt_quota_object *object)
 {
     yyjson_val *scopes = tt_json_get(quota, "spec.scopes");
     yyjson_val *expressions = tt_json_get(quota, "spec.scopeSelector.matchExpressions");
     yyjson_val *item;
     size_t i, n;
-    bool covers = (yyjson_arr_size(scopes) == 0 && yyjson_arr_size(expressions) == 0) ||
+    bool matches = (yyjson_arr_size(scopes) == 0 && yyjson_arr_size(expressions) == 0) ||
                   is_of(object, "pods");
     yyjson_arr_foreach(scopes, i, n, item)
     {
-        covers = covers && scope_value(tt_json_str_of(item), object->root).len > 0;
+        matches = matches && scope_value(tt_json_str_of(item), object->root).len > 0;
     }
     yyjson_arr_foreach(expressions, i, n, item)
     {
-        covers = covers && is_selected(item, object->root);
+        matches = matches && is_selected(item, object->root);
     }
-    return covers;
+    return matches;
 }
 
 /* ---- amounts ---- */
 
-static bool stated(yyjson_val *resources, struct tt_str name, struct tt_quantity *ret)
+static bool read_quantity(yyjson_val *resources, struct tt_str name, struct tt_quantity *ret)
 {
     *ret = (struct tt_quantity){.nano = 0};
     return tt_quantity_parse(tt_json_str_of(yyjson_obj_getn(resources, name.ptr, name.len)), ret);
@@ -126,7 +126,7 @@ void tt_quota_add(struct tt_quantity *a, const struct tt_quantity *b)
     (void)tt_quantity_add(a, b); /* an overflowing sum exceeds every quota */
 }
 
-bool tt_pod_goes_on(yyjson_val *init_container)
+bool tt_pod_is_sidecar(yyjson_val *init_container)
 {
     return tt_str_eq_c(tt_json_get_str(init_container, "restartPolicy"), "Always");
 }
@@ -135,7 +135,7 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
                    struct tt_quantity *ret_amount)
 {
     struct tt_quantity one;
-    struct tt_quantity beside = {.nano = 0}; /* sum of the sidecars so far */
+    struct tt_quantity sidecars = {.nano = 0}; /* sum of the sidecars so far */
     struct tt_quantity peak = {.nano = 0};   /* maximum during initialization */
     yyjson_val *container;
     size_t i, n;
@@ -143,22 +143,22 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
     *ret_amount = (struct tt_quantity){.nano = 0};
     yyjson_arr_foreach(yyjson_obj_get(spec, "containers"), i, n, container)
     {
-        any |= stated(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        any |= read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
         tt_quota_add(ret_amount, &one);
     }
     yyjson_arr_foreach(yyjson_obj_get(spec, "initContainers"), i, n, container)
     {
-        any |= stated(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
-        if (tt_pod_goes_on(container)) {
-            tt_quota_add(&beside, &one);
+        any |= read_quantity(yyjson_obj_get(yyjson_obj_get(container, "resources"), list), name, &one);
+        if (tt_pod_is_sidecar(container)) {
+            tt_quota_add(&sidecars, &one);
         } else {
-            tt_quota_add(&one, &beside);
+            tt_quota_add(&one, &sidecars);
             peak = tt_quantity_cmp(&one, &peak) > 0 ? one : peak;
         }
     }
-    tt_quota_add(ret_amount, &beside);
+    tt_quota_add(ret_amount, &sidecars);
     *ret_amount = tt_quantity_cmp(&peak, ret_amount) > 0 ? peak : *ret_amount;
-    if (any && stated(yyjson_obj_get(spec, "overhead"), name, &one)) {
+    if (any && read_quantity(yyjson_obj_get(spec, "overhead"), name, &one)) {
         tt_quota_add(ret_amount, &one);
     }
     return any;
@@ -184,11 +184,11 @@ static void amount_of_pod(struct tt_str name, yyjson_val *pod, struct tt_quantit
 static void amount_of_service(struct tt_str name, yyjson_val *service, struct tt_quantity *ret)
 {
     struct tt_str type = tt_json_get_str(service, "spec.type");
-    bool is_balanced = tt_str_eq_c(type, "LoadBalancer");
+    bool is_load_balancer = tt_str_eq_c(type, "LoadBalancer");
     if (tt_str_eq_c(name, "services.loadbalancers")) {
-        ret->nano = is_balanced ? TT_QUANTITY_ONE : 0;
+        ret->nano = is_load_balancer ? TT_QUANTITY_ONE : 0;
     } else if (tt_str_eq_c(name, "services.nodeports") &&
-               (is_balanced || tt_str_eq_c(type, "NodePort"))) {
+               (is_load_balancer || tt_str_eq_c(type, "NodePort"))) {
         size_t count = yyjson_arr_size(tt_json_get(service, "spec.ports"));
         ret->nano = (tt_i128)count * TT_QUANTITY_ONE;
     }
@@ -209,11 +209,11 @@ static void amount_of_claim(struct tt_str name, yyjson_val *claim, struct tt_qua
     if (at >= 0 && tt_str_eq_c(amount, "persistentvolumeclaims")) {
         ret->nano = TT_QUANTITY_ONE;
     } else if (tt_str_eq_c(amount, "requests.storage")) {
-        (void)stated(tt_json_get(claim, "spec.resources.requests"), TT_STR("storage"), ret);
+        (void)read_quantity(tt_json_get(claim, "spec.resources.requests"), TT_STR("storage"), ret);
     }
 }
 
-const char *tt_quota_weighed(size_t i)
+const char *tt_quota_metered_resource(size_t i)
 {
     static const char *const plurals[] = {"pods", "services", "persistentvolumeclaims", NULL};
     TT_ASSERT(i < sizeof plurals / sizeof plurals[0]);
@@ -225,10 +225,10 @@ void tt_quota_amount(struct tt_str name, const struct tt_quota_object *object,
 {
     struct tt_object_ref kind;
     *ret_amount = (struct tt_quantity){.nano = 0};
-    if (tt_quota_counts(name, &kind)) {
-        bool is_it =
+    if (tt_quota_is_count(name, &kind)) {
+        bool matches =
             tt_str_eq(kind.resource, object->resource) && tt_str_eq(kind.group, object->group);
-        ret_amount->nano = is_it ? TT_QUANTITY_ONE : 0;
+        ret_amount->nano = matches ? TT_QUANTITY_ONE : 0;
     } else if (is_of(object, "pods")) {
         amount_of_pod(name, object->root, ret_amount);
     } else if (is_of(object, "services")) {

@@ -17,19 +17,19 @@ struct tt_quota_object {
 };
 /* Reports whether a quota name is an object count ("secrets", "count/deployments.apps"), and sets
  * *ret_kind to the counted resource. */
-bool tt_quota_counts(struct tt_str name, struct tt_object_ref *ret_kind);
+bool tt_quota_is_count(struct tt_str name, struct tt_object_ref *ret_kind);
 /* Reports whether the object matches the quota's scopes. */
-bool tt_quota_covers(yyjson_val *quota, const struct tt_quota_object *object);
+bool tt_quota_matches(yyjson_val *quota, const struct tt_quota_object *object);
 /* Returns the i-th core resource whose usage depends on the object's content, or NULL after the
  * last one. All other resources are only counted. */
-const char *tt_quota_weighed(size_t i);
+const char *tt_quota_metered_resource(size_t i);
 /* Computes the object's usage of one name in spec.hard. */
 void tt_quota_amount(struct tt_str name, const struct tt_quota_object *object,
                      struct tt_quantity *ret_amount);
 /* Adds b to a. The sum keeps a's format unless a is zero. On overflow, a's value is unchanged. */
 void tt_quota_add(struct tt_quantity *a, const struct tt_quantity *b);
 /* Reports whether an init container is a sidecar (restartPolicy: Always). */
-bool tt_pod_goes_on(yyjson_val *init_container);
+bool tt_pod_is_sidecar(yyjson_val *init_container);
 /* Computes a pod's effective resources.<list>.<name>, where list is "limits" or "requests". This is
  * the sum over its containers or the largest init container, whichever is greater, each with the
  * sidecars that run beside it, plus the pod overhead. Returns false if no container specifies the

@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "model/kinds/core/service_range.h"
 
-static bool is_among(struct tt_str hosts, struct tt_str name)
+static bool contains_host(struct tt_str hosts, struct tt_str name)
 {
     struct tt_str one;
     while (tt_str_cut(&hosts, ',', &one)) {
@@ -26,7 +26,7 @@ int tt_server_hosts(const char *hosts, char ret_hosts[TT_SERVER_HOSTS_SIZE], str
     tt_buf_init(&all, TT_SERVER_HOSTS_SIZE - 1);
     tt_buf_append(&all, given.ptr, given.len);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (!is_among(given, names[i])) {
+        if (!contains_host(given, names[i])) {
             tt_buf_printf(&all, "%s%.*s", all.len > 0 ? "," : "", TT_STR_ARG(names[i]));
         }
     }

@@ -29,7 +29,7 @@ static size_t data_size(yyjson_mut_val *map)
     return total;
 }
 
-static void config_map_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_config_map(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
     yyjson_mut_val *data = yyjson_mut_obj_get(val, "data");
@@ -41,7 +41,7 @@ static void config_map_check(struct rule_check *ctx, yyjson_mut_val *val,
         if (tt_json_member(data, tt_json_mut_str_of(key)) != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "data",
                        "Invalid value: %s: duplicate of key present in binaryData",
-                       rule_show(ctx, key));
+                       rule_format_value(ctx, key));
         }
     }
     if (data_size(data) + data_size(binary) > CONFIG_SIZE_MAX) {
@@ -70,15 +70,15 @@ static void check_immutable(struct rule_check *ctx, yyjson_mut_val *val, yyjson_
     }
 }
 
-static void config_map_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_config_map_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     static const char *const fields[] = {"data", "binaryData"};
     check_immutable(ctx, val, old, fields, 2);
 }
 
-static bool secret_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_secret(struct rule_default *ctx, yyjson_mut_val *val)
 {
-    return kinds_fold_secret(ctx->doc, val);
+    return kinds_normalize_secret(ctx->doc, val);
 }
 
 static const struct {
@@ -93,7 +93,7 @@ static const struct {
     {"tutti.dev/access-key", "secretAccessKey"},
 };
 
-static void secret_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_secret(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     yyjson_mut_val *data = yyjson_mut_obj_get(val, "data");
@@ -112,14 +112,14 @@ static void secret_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void secret_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_secret_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     static const char *const fields[] = {"data"};
     check_immutable(ctx, val, old, fields, 1);
 }
 
 /* Sets the label that selectors use to match a namespace by name. */
-static bool namespace_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_namespace(struct rule_default *ctx, yyjson_mut_val *val)
 {
     struct tt_str name = tt_json_mut_get_str(val, "metadata.name");
     yyjson_mut_val *metadata = yyjson_mut_obj_get(val, "metadata");
@@ -136,7 +136,7 @@ static bool namespace_fill(struct rule_default *ctx, yyjson_mut_val *val)
     return tt_json_put_str(ctx->doc, labels, TT_STR("kubernetes.io/metadata.name"), name);
 }
 
-static bool service_spec_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_service_spec(struct rule_default *ctx, yyjson_mut_val *val)
 {
     bool external = is_str(val, "type", "ExternalName");
     if (!external && !add_str(ctx->doc, val, "internalTrafficPolicy", "Cluster")) {
@@ -152,7 +152,7 @@ static bool service_spec_fill(struct rule_default *ctx, yyjson_mut_val *val)
                        yyjson_mut_sint(ctx->doc, CLIENT_IP_TIMEOUT_S));
 }
 
-static void service_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
                                const struct tt_field_path *path)
 {
     bool external = is_str(val, "type", "ExternalName");
@@ -189,27 +189,27 @@ static void service_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void service_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_service_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
-    struct tt_str was = tt_json_mut_get_str(old, "spec.clusterIP");
-    struct tt_str is = tt_json_mut_get_str(val, "spec.clusterIP");
+    struct tt_str old_value = tt_json_mut_get_str(old, "spec.clusterIP");
+    struct tt_str new_value = tt_json_mut_get_str(val, "spec.clusterIP");
     bool external = tt_str_eq(tt_json_mut_get_str(val, "spec.type"), TT_STR("ExternalName"));
-    if (was.len > 0 && !external && !tt_str_eq(was, is)) {
+    if (old_value.len > 0 && !external && !tt_str_eq(old_value, new_value)) {
         struct tt_field_path spec = {.name = TT_STR("spec")};
         rule_cause(ctx, TT_ISSUE_INVALID, &spec, "clusterIP",
-                   "Invalid value: \"%.*s\": field is immutable", TT_STR_ARG(is));
+                   "Invalid value: \"%.*s\": field is immutable", TT_STR_ARG(new_value));
     }
 }
 
 /* Defaults targetPort to port. Client libraries send 0 or "" for an unset targetPort. */
-static bool service_port_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_service_port(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *port = yyjson_mut_obj_get(val, "port");
     yyjson_mut_val *target = yyjson_mut_obj_get(val, "targetPort");
     int64_t number = 0;
-    bool is_said = yyjson_mut_is_str(target) ? yyjson_mut_get_len(target) > 0
+    bool is_set = yyjson_mut_is_str(target) ? yyjson_mut_get_len(target) > 0
                                              : tt_json_mut_to_i64(target, &number) && number != 0;
-    return port == NULL || is_said ||
+    return port == NULL || is_set ||
            tt_json_put(ctx->doc, val, TT_STR("targetPort"), tt_json_copy(ctx->doc, port));
 }
 
@@ -236,13 +236,13 @@ static void check_endpoint_address(struct rule_check *ctx, struct tt_str text, c
     }
 }
 
-static void endpoint_address_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_endpoint_address(struct rule_check *ctx, yyjson_mut_val *val,
                                    const struct tt_field_path *path)
 {
     check_endpoint_address(ctx, tt_json_mut_get_str(val, "ip"), "ip", path);
 }
 
-static void endpoint_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_endpoint(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     size_t index;
@@ -257,39 +257,39 @@ static void endpoint_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void event_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_event(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
-    struct tt_str about = tt_json_mut_get_str(val, "involvedObject.namespace");
+    struct tt_str involved_ns = tt_json_mut_get_str(val, "involvedObject.namespace");
     struct tt_str ns = tt_json_mut_get_str(val, "metadata.namespace");
-    if (about.len > 0 && !tt_str_eq(about, ns)) {
+    if (involved_ns.len > 0 && !tt_str_eq(involved_ns, ns)) {
         struct tt_field_path here = {.parent = path, .name = TT_STR("involvedObject")};
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "namespace",
-                   "Invalid value: \"%.*s\": does not match event.namespace", TT_STR_ARG(about));
+                   "Invalid value: \"%.*s\": does not match event.namespace", TT_STR_ARG(involved_ns));
     }
 }
 
-static void node_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_node_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
-    struct tt_str was = tt_json_mut_get_str(old, "spec.providerID");
-    struct tt_str is = tt_json_mut_get_str(val, "spec.providerID");
-    if (was.len > 0 && !tt_str_eq(was, is)) {
+    struct tt_str old_value = tt_json_mut_get_str(old, "spec.providerID");
+    struct tt_str new_value = tt_json_mut_get_str(val, "spec.providerID");
+    if (old_value.len > 0 && !tt_str_eq(old_value, new_value)) {
         struct tt_field_path spec = {.name = TT_STR("spec")};
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, &spec, "providerID",
                    "Forbidden: node updates may not change providerID except from \"\" to valid");
     }
 }
 
-const struct tt_rule kinds_rules_core[] = {
-    {"configMap", NULL, config_map_check, config_map_update},
-    {"secret", secret_fill, secret_check, secret_update},
-    {"namespace", namespace_fill, NULL, NULL},
-    {"service", NULL, NULL, service_update},
-    {"serviceSpec", service_spec_fill, service_spec_check, NULL},
-    {"servicePort", service_port_fill, NULL, NULL},
-    {"endpointAddress", NULL, endpoint_address_check, NULL},
-    {"endpoint", NULL, endpoint_check, NULL},
-    {"event", NULL, event_check, NULL},
-    {"node", NULL, NULL, node_update},
+const struct tt_rule kinds_validate_core[] = {
+    {"configMap", NULL, validate_config_map, validate_config_map_update},
+    {"secret", default_secret, validate_secret, validate_secret_update},
+    {"namespace", default_namespace, NULL, NULL},
+    {"service", NULL, NULL, validate_service_update},
+    {"serviceSpec", default_service_spec, validate_service_spec, NULL},
+    {"servicePort", default_service_port, NULL, NULL},
+    {"endpointAddress", NULL, validate_endpoint_address, NULL},
+    {"endpoint", NULL, validate_endpoint, NULL},
+    {"event", NULL, validate_event, NULL},
+    {"node", NULL, NULL, validate_node_update},
     {.name = NULL},
 };

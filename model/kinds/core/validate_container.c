@@ -16,7 +16,7 @@ static bool is_true(yyjson_mut_val *obj, const char *name)
 
 /* Defaults imagePullPolicy: Always for :latest and for images without a tag or digest, else
  * IfNotPresent. */
-static bool container_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_container(struct rule_default *ctx, yyjson_mut_val *val)
 {
     struct tt_str image = tt_json_mut_get_str(val, "image"), last = image;
     ptrdiff_t slash;
@@ -115,10 +115,10 @@ static void check_mounts(struct rule_check *ctx, yyjson_mut_val *container,
 
 /* Checks the fields that depend on the container's list. An ordinary init container exits before
  * the others start, so it cannot have probes or hooks. */
-static void check_place(struct rule_check *ctx, yyjson_mut_val *container,
+static void check_init_fields(struct rule_check *ctx, yyjson_mut_val *container,
                         const struct tt_field_path *path)
 {
-    static const char *const lasting[] = {"lifecycle", "livenessProbe", "readinessProbe",
+    static const char *const long_running[] = {"lifecycle", "livenessProbe", "readinessProbe",
                                           "startupProbe"};
     bool restarts = tt_json_mut_get_str(container, "restartPolicy").len > 0;
     bool is_init = path->parent != NULL && tt_str_eq_c(path->parent->name, "initContainers");
@@ -126,20 +126,20 @@ static void check_place(struct rule_check *ctx, yyjson_mut_val *container,
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, "restartPolicy",
                    "Forbidden: may not be set for non-init containers");
     }
-    for (size_t i = 0; is_init && !restarts && i < sizeof lasting / sizeof lasting[0]; i++) {
-        if (yyjson_mut_obj_get(container, lasting[i]) != NULL) {
-            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, lasting[i], WITHOUT_RESTART);
+    for (size_t i = 0; is_init && !restarts && i < sizeof long_running / sizeof long_running[0]; i++) {
+        if (yyjson_mut_obj_get(container, long_running[i]) != NULL) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, long_running[i], WITHOUT_RESTART);
         }
     }
 }
 
-static void container_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_container(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     check_image(ctx, val, path);
     check_ports(ctx, val, path);
     check_mounts(ctx, val, path);
-    check_place(ctx, val, path);
+    check_init_fields(ctx, val, path);
 }
 
 /* ---- probes and hooks ---- */
@@ -166,7 +166,7 @@ static void check_handlers(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void probe_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_probe(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     int64_t successes = 1;
@@ -181,11 +181,11 @@ static void probe_check(struct rule_check *ctx, yyjson_mut_val *val,
     if (is_readiness && yyjson_mut_obj_get(val, "terminationGracePeriodSeconds") != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "terminationGracePeriodSeconds",
                    "Invalid value: %s: must not be set for readinessProbes",
-                   rule_show(ctx, yyjson_mut_obj_get(val, "terminationGracePeriodSeconds")));
+                   rule_format_value(ctx, yyjson_mut_obj_get(val, "terminationGracePeriodSeconds")));
     }
 }
 
-static void lifecycle_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_lifecycle(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     static const char *const hooks[] = {"postStart", "preStop"};
@@ -200,7 +200,7 @@ static void lifecycle_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- environment ---- */
 
-static void env_var_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_env_var(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
     yyjson_mut_val *from = yyjson_mut_obj_get(val, "valueFrom");
@@ -222,7 +222,7 @@ static void env_var_check(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 /* Requires a valid name in a reference to a ConfigMap or Secret. */
-static void reference_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_reference(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     struct tt_str name = tt_json_mut_get_str(val, "name");
@@ -235,7 +235,7 @@ static void reference_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void env_from_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_env_from(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     bool is_map = yyjson_mut_obj_get(val, "configMapRef") != NULL;
@@ -250,7 +250,7 @@ static void env_from_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- security context ---- */
 
-static void security_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_security_context(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     yyjson_mut_val *added = tt_json_mut_get(val, "capabilities.add"), *name;
@@ -262,7 +262,7 @@ static void security_check(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
                    "Invalid value: %s: cannot set `allowPrivilegeEscalation` to false and "
                    "`privileged` to true",
-                   rule_show(ctx, val));
+                   rule_format_value(ctx, val));
     }
     yyjson_mut_arr_foreach(added, i, n, name)
     {
@@ -271,7 +271,7 @@ static void security_check(struct rule_check *ctx, yyjson_mut_val *val,
             rule_cause(ctx, TT_ISSUE_INVALID, path, "",
                        "Invalid value: %s: cannot set `allowPrivilegeEscalation` to false and "
                        "`capabilities.Add` CAP_SYS_ADMIN",
-                       rule_show(ctx, val));
+                       rule_format_value(ctx, val));
             return;
         }
     }
@@ -279,7 +279,7 @@ static void security_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* Validates a seccomp or AppArmor profile: localhostProfile is set if and only if the type is
  * Localhost. */
-static void profile_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_profile(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
     const char *what = tt_str_eq_c(path->name, "appArmorProfile") ? "AppArmor" : "seccomp";
@@ -295,14 +295,14 @@ static void profile_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-const struct tt_rule kinds_rules_container[] = {
-    {"container", container_fill, container_check, NULL},
-    {"probe", NULL, probe_check, NULL},
-    {"lifecycle", NULL, lifecycle_check, NULL},
-    {"envVar", NULL, env_var_check, NULL},
-    {"envFrom", NULL, env_from_check, NULL},
-    {"reference", NULL, reference_check, NULL},
-    {"securityContext", NULL, security_check, NULL},
-    {"profile", NULL, profile_check, NULL},
+const struct tt_rule kinds_validate_container[] = {
+    {"container", default_container, validate_container, NULL},
+    {"probe", NULL, validate_probe, NULL},
+    {"lifecycle", NULL, validate_lifecycle, NULL},
+    {"envVar", NULL, validate_env_var, NULL},
+    {"envFrom", NULL, validate_env_from, NULL},
+    {"reference", NULL, validate_reference, NULL},
+    {"securityContext", NULL, validate_security_context, NULL},
+    {"profile", NULL, validate_profile, NULL},
     {.name = NULL},
 };

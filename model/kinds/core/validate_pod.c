@@ -19,14 +19,14 @@ static bool put_default(struct rule_default *ctx, yyjson_mut_val *obj, const cha
 
 /* Keeps the deprecated serviceAccount equal to serviceAccountName, because clients may read
  * either. */
-static bool pod_spec_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_pod_spec(struct rule_default *ctx, yyjson_mut_val *val)
 {
     struct tt_str name = tt_json_mut_get_str(val, "serviceAccountName");
-    struct tt_str older = tt_json_mut_get_str(val, "serviceAccount");
+    struct tt_str deprecated = tt_json_mut_get_str(val, "serviceAccount");
     if (name.len > 0) {
         return tt_json_put_str(ctx->doc, val, TT_STR("serviceAccount"), name);
     }
-    return older.len == 0 || tt_json_put_str(ctx->doc, val, TT_STR("serviceAccountName"), older);
+    return deprecated.len == 0 || tt_json_put_str(ctx->doc, val, TT_STR("serviceAccountName"), deprecated);
 }
 
 /* The names declared in a pod, for checking references and duplicates. */
@@ -175,11 +175,11 @@ static void check_containers(struct rule_check *ctx, struct parts *parts, yyjson
 static void check_namespaces(struct rule_check *ctx, yyjson_mut_val *spec,
                              const struct tt_field_path *path)
 {
-    static const char *const of_host[] = {"hostNetwork", "hostPID", "hostIPC"};
+    static const char *const host_fields[] = {"hostNetwork", "hostPID", "hostIPC"};
     bool has_own_users = yyjson_mut_is_false(yyjson_mut_obj_get(spec, "hostUsers"));
-    for (size_t i = 0; has_own_users && i < sizeof of_host / sizeof of_host[0]; i++) {
-        if (is_true(spec, of_host[i])) {
-            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, of_host[i],
+    for (size_t i = 0; has_own_users && i < sizeof host_fields / sizeof host_fields[0]; i++) {
+        if (is_true(spec, host_fields[i])) {
+            rule_cause(ctx, TT_ISSUE_FORBIDDEN, path, host_fields[i],
                        "Forbidden: when `hostUsers` is false");
         }
     }
@@ -237,7 +237,7 @@ static void check_sysctls(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
-static void check_life(struct rule_check *ctx, yyjson_mut_val *spec,
+static void check_creation_fields(struct rule_check *ctx, yyjson_mut_val *spec,
                        const struct tt_field_path *path)
 {
     /* Ephemeral containers are added through the subresource, which increments the generation. */
@@ -264,7 +264,7 @@ static size_t count_ports(yyjson_mut_val *spec, const char *list)
     return count;
 }
 
-static void pod_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_pod_spec(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     struct parts parts;
@@ -284,7 +284,7 @@ static void pod_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
     check_namespaces(ctx, val, path);
     check_sysctls(ctx, val, path);
     check_dns(ctx, val, path);
-    check_life(ctx, val, path);
+    check_creation_fields(ctx, val, path);
 }
 
 /* Resets the mutable fields of spec, which must be a copy, to their old values. */
@@ -320,7 +320,7 @@ static bool mask_mutable(yyjson_mut_doc *doc, yyjson_mut_val *spec, yyjson_mut_v
     return ok;
 }
 
-static void pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
     yyjson_mut_val *was = yyjson_mut_obj_get(old, "spec");
@@ -340,7 +340,7 @@ static void pod_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_v
 }
 
 /* Defaults hostPort to containerPort in a pod with hostNetwork. */
-static bool fill_host_ports(struct rule_default *ctx, yyjson_mut_val *spec)
+static bool default_host_ports(struct rule_default *ctx, yyjson_mut_val *spec)
 {
     size_t i, n, k, m;
     yyjson_mut_val *container, *port;
@@ -379,7 +379,7 @@ static bool tolerates(yyjson_mut_val *tolerations, const char *key)
 }
 
 /* Adds five-minute tolerations for not-ready and unreachable nodes, unless the pod has its own. */
-static bool fill_tolerations(struct rule_default *ctx, yyjson_mut_val *spec)
+static bool default_tolerations(struct rule_default *ctx, yyjson_mut_val *spec)
 {
     static const char *const keys[] = {"node.kubernetes.io/not-ready",
                                        "node.kubernetes.io/unreachable"};
@@ -405,7 +405,7 @@ static bool fill_tolerations(struct rule_default *ctx, yyjson_mut_val *spec)
 
 /* Defaults host ports, tolerations and the QoS class: BestEffort, Guaranteed (cpu and memory limits
  * equal requests in every container) or Burstable. */
-static bool pod_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_pod(struct rule_default *ctx, yyjson_mut_val *val)
 {
     static const char *const names[] = {"cpu", "memory"};
     yyjson_mut_val *status = yyjson_mut_obj_get(val, "status"), *container;
@@ -425,12 +425,12 @@ static bool pod_fill(struct rule_default *ctx, yyjson_mut_val *val)
     }
     const char *class = any == 0 ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
     return (status == NULL || put_default(ctx, status, "qosClass", class)) &&
-           fill_host_ports(ctx, yyjson_mut_obj_get(val, "spec")) &&
-           fill_tolerations(ctx, yyjson_mut_obj_get(val, "spec"));
+           default_host_ports(ctx, yyjson_mut_obj_get(val, "spec")) &&
+           default_tolerations(ctx, yyjson_mut_obj_get(val, "spec"));
 }
 
-const struct tt_rule kinds_rules_pod[] = {
-    {"podSpec", pod_spec_fill, pod_spec_check, NULL},
-    {"pod", pod_fill, NULL, pod_update},
+const struct tt_rule kinds_validate_pod[] = {
+    {"podSpec", default_pod_spec, validate_pod_spec, NULL},
+    {"pod", default_pod, NULL, validate_pod_update},
     {.name = NULL},
 };

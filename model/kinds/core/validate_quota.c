@@ -30,7 +30,7 @@ static bool inherit(struct rule_default *ctx, yyjson_mut_val *item, const char *
     return ok;
 }
 
-static bool limit_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_limit(struct rule_default *ctx, yyjson_mut_val *val)
 {
     return !tt_str_eq_c(tt_json_mut_get_str(val, "type"), "Container") ||
            (inherit(ctx, val, "default", "max") && inherit(ctx, val, "defaultRequest", "default") &&
@@ -55,13 +55,13 @@ static void check_order(struct rule_check *ctx, yyjson_mut_val *val, const char 
             tt_quantity_cmp(&least, &most) > 0) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, "",
                        "Invalid value: %s: %s value %s is greater than %s value %s",
-                       rule_show(ctx, value), low, rule_show(ctx, value), high,
-                       rule_show(ctx, other));
+                       rule_format_value(ctx, value), low, rule_format_value(ctx, value), high,
+                       rule_format_value(ctx, other));
         }
     }
 }
 
-static void limit_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_limit(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     static const char *const pairs[][2] = {{"min", "max"},
@@ -88,7 +88,7 @@ static bool is_one_of(struct tt_str text, const char *const *words, size_t count
 }
 
 /* Reports whether name is a pod resource, which a scoped quota may limit. */
-static bool is_of_pods(struct tt_str name)
+static bool is_pod_resource(struct tt_str name)
 {
     static const char *const names[] = {"pods", "cpu", "memory", "ephemeral-storage"};
     return is_one_of(name, names, sizeof names / sizeof names[0]) ||
@@ -106,7 +106,7 @@ static bool is_known(struct tt_str name)
                                         "services",
                                         "services.nodeports",
                                         "services.loadbalancers"};
-    return is_one_of(name, names, sizeof names / sizeof names[0]) || is_of_pods(name) ||
+    return is_one_of(name, names, sizeof names / sizeof names[0]) || is_pod_resource(name) ||
            tt_str_find(name, '/') > 0;
 }
 
@@ -123,7 +123,7 @@ static bool has_scope(yyjson_mut_val *spec, const char *scope)
     return false;
 }
 
-static void quota_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_quota(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     struct tt_field_path list = {.parent = path, .name = TT_STR("hard")};
@@ -140,19 +140,19 @@ static void quota_check(struct rule_check *ctx, yyjson_mut_val *val,
         if (!is_known(here.name)) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, "",
                        "Invalid value: %s: must be a standard resource for quota",
-                       rule_show(ctx, key));
+                       rule_format_value(ctx, key));
         }
         if (tt_quantity_parse(tt_json_mut_str_of(value), &amount) && amount.nano < 0) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, "",
                        "Invalid value: %s: must be greater than or equal to 0",
-                       rule_show(ctx, value));
+                       rule_format_value(ctx, value));
         }
-        bool is_about_pods =
-            has_scope(val, "BestEffort") ? tt_str_eq_c(here.name, "pods") : is_of_pods(here.name);
-        if (has_scopes && !is_about_pods) {
+        bool fits_scope =
+            has_scope(val, "BestEffort") ? tt_str_eq_c(here.name, "pods") : is_pod_resource(here.name);
+        if (has_scopes && !fits_scope) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, "scopes",
                        "Invalid value: %s: unsupported scope applied to resource",
-                       rule_show(ctx, key));
+                       rule_format_value(ctx, key));
         }
     }
     if ((has_scope(val, "BestEffort") && has_scope(val, "NotBestEffort")) ||
@@ -161,8 +161,8 @@ static void quota_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-const struct tt_rule kinds_rules_quota[] = {
-    {"limitRangeItem", limit_fill, limit_check, NULL},
-    {"resourceQuotaSpec", NULL, quota_check, NULL},
+const struct tt_rule kinds_validate_quota[] = {
+    {"limitRangeItem", default_limit, validate_limit, NULL},
+    {"resourceQuotaSpec", NULL, validate_quota, NULL},
     {.name = NULL},
 };

@@ -9,7 +9,7 @@
 enum { NAMES_MAX = 64 }; /* per list; bounds the quadratic lookup */
 
 /* Defaults requests to limits. */
-static bool resources_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_resources(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *limits = yyjson_mut_obj_get(val, "limits"), *key, *item;
     yyjson_mut_val *requests = yyjson_mut_obj_get(val, "requests");
@@ -68,7 +68,7 @@ static void check_name(struct rule_check *ctx, struct tt_str name, const struct 
     }
 }
 
-static bool is_whole(const struct tt_quantity *amount)
+static bool is_integer(const struct tt_quantity *amount)
 {
     return amount->nano % 1000000000 == 0;
 }
@@ -82,12 +82,12 @@ static bool check_amount(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (ret->nano < 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "",
-                   "Invalid value: %s: must be greater than or equal to 0", rule_show(ctx, val));
+                   "Invalid value: %s: must be greater than or equal to 0", rule_format_value(ctx, val));
         return false;
     }
-    if (is_countable(path->name) && !is_whole(ret)) {
+    if (is_countable(path->name) && !is_integer(ret)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "", "Invalid value: %s: must be an integer",
-                   rule_show(ctx, val));
+                   rule_format_value(ctx, val));
         return false;
     }
     return true;
@@ -97,25 +97,25 @@ static void check_request(struct rule_check *ctx, yyjson_mut_val *limits, yyjson
                           const struct tt_field_path *path)
 {
     struct tt_quantity request, limit;
-    yyjson_mut_val *most = tt_json_member(limits, path->name);
+    yyjson_mut_val *limit_val = tt_json_member(limits, path->name);
     struct tt_str name = path->name;
     if (!check_amount(ctx, val, path, &request)) {
         return;
     }
-    if (most == NULL && is_countable(name)) {
+    if (limit_val == NULL && is_countable(name)) {
         struct tt_field_path at = {.parent = path->parent->parent, .name = TT_STR("limits")};
         rule_cause(ctx, TT_ISSUE_REQUIRED, &at, "",
                    "Required value: Limit must be set for non overcommitable resources");
     }
-    if (most == NULL || !tt_quantity_parse(tt_json_mut_str_of(most), &limit)) {
+    if (limit_val == NULL || !tt_quantity_parse(tt_json_mut_str_of(limit_val), &limit)) {
         return;
     }
     int order = tt_quantity_cmp(&request, &limit);
     if (order > 0 || (order != 0 && is_countable(name))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path->parent, "",
-                   "Invalid value: %s: must be %s to %.*s limit of %.*s", rule_show(ctx, val),
+                   "Invalid value: %s: must be %s to %.*s limit of %.*s", rule_format_value(ctx, val),
                    is_countable(name) ? "equal" : "less than or equal", TT_STR_ARG(name),
-                   TT_STR_ARG(tt_json_mut_str_of(most)));
+                   TT_STR_ARG(tt_json_mut_str_of(limit_val)));
     }
 }
 
@@ -132,7 +132,7 @@ static bool has_too_many(struct rule_check *ctx, yyjson_mut_val *val, const char
     return is_over;
 }
 
-static void resources_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_resources(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     yyjson_mut_val *limits = yyjson_mut_obj_get(val, "limits");
@@ -182,8 +182,8 @@ static bool is_one_of(struct tt_str text, const char *const *words, size_t count
 static void check_divisor(struct rule_check *ctx, yyjson_mut_val *val, bool is_cpu,
                           const struct tt_field_path *path)
 {
-    static const char *const of_cpu[] = {"0", "1m", "1"};
-    static const char *const of_bytes[] = {"0",  "1",   "1k",  "1M",  "1G",  "1T",  "1P",
+    static const char *const cpu_divisors[] = {"0", "1m", "1"};
+    static const char *const byte_divisors[] = {"0",  "1",   "1k",  "1M",  "1G",  "1T",  "1P",
                                            "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"};
     char text[TT_QUANTITY_TEXT_SIZE];
     struct tt_quantity divisor;
@@ -191,18 +191,18 @@ static void check_divisor(struct rule_check *ctx, yyjson_mut_val *val, bool is_c
         return; /* unset means 1 */
     }
     struct tt_str canonical = tt_str(text, tt_quantity_format(&divisor, text));
-    if (is_cpu ? !is_one_of(canonical, of_cpu, sizeof of_cpu / sizeof of_cpu[0])
-               : !is_one_of(canonical, of_bytes, sizeof of_bytes / sizeof of_bytes[0])) {
+    if (is_cpu ? !is_one_of(canonical, cpu_divisors, sizeof cpu_divisors / sizeof cpu_divisors[0])
+               : !is_one_of(canonical, byte_divisors, sizeof byte_divisors / sizeof byte_divisors[0])) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "divisor",
                    "Invalid value: %s: only divisor's values %s are supported with this resource",
-                   rule_show(ctx, val),
+                   rule_format_value(ctx, val),
                    is_cpu ? "1m and 1" : "1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei");
     }
 }
 
 /* Validates a resourceFieldRef. An environment variable defaults to its own container, but a volume
  * file must name one. */
-static void resource_field_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_resource_field(struct rule_check *ctx, yyjson_mut_val *val,
                                  const struct tt_field_path *path)
 {
     static const char *const known[] = {
@@ -228,7 +228,7 @@ static void resource_field_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- warnings ---- */
 
-void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
+void kinds_warn_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
                           const struct tt_field_path *path)
 {
     static const char *const lists[] = {"limits", "requests"};
@@ -240,7 +240,7 @@ void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
         struct tt_str text = tt_json_mut_str_of(
             yyjson_mut_obj_get(yyjson_mut_obj_get(resources, lists[i / 2]), bytes[i % 2]));
         struct tt_quantity amount;
-        if (tt_quantity_parse(text, &amount) && !is_whole(&amount)) {
+        if (tt_quantity_parse(text, &amount) && !is_integer(&amount)) {
             struct tt_str field = tt_field_path_format(&here, issues->arena);
             tt_issues_add(issues, TT_ISSUE_INVALID, field,
                           "%.*s: fractional byte value \"%.*s\": m means milli; did you mean M or Mi?",
@@ -249,8 +249,8 @@ void kinds_advise_amounts(struct tt_issues *issues, yyjson_mut_val *resources,
     }
 }
 
-const struct tt_rule kinds_rules_resources[] = {
-    {"resources", resources_fill, resources_check, NULL},
-    {"resourceField", NULL, resource_field_check, NULL},
+const struct tt_rule kinds_validate_resources[] = {
+    {"resources", default_resources, validate_resources, NULL},
+    {"resourceField", NULL, validate_resource_field, NULL},
     {.name = NULL},
 };

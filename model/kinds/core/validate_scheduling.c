@@ -4,7 +4,7 @@
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
-static void toleration_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_toleration(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
     struct tt_str op = tt_json_mut_get_str(val, "operator");
@@ -55,7 +55,7 @@ static void check_node_field(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void node_requirement_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_node_requirement(struct rule_check *ctx, yyjson_mut_val *val,
                                    const struct tt_field_path *path)
 {
     struct tt_str op = tt_json_mut_get_str(val, "operator");
@@ -79,7 +79,7 @@ static void node_requirement_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void spread_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_spread(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     yyjson_mut_val *domains = yyjson_mut_obj_get(val, "minDomains");
@@ -88,23 +88,23 @@ static void spread_check(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_INVALID, path, "minDomains",
                    "Invalid value: %s: can only use minDomains if "
                    "whenUnsatisfiable=DoNotSchedule, not %.*s",
-                   rule_show(ctx, domains), TT_STR_ARG(otherwise));
+                   rule_format_value(ctx, domains), TT_STR_ARG(otherwise));
     }
 }
 
 /* Rejects the names and values that are reserved for system priority classes. */
-static void priority_class_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_priority_class(struct rule_check *ctx, yyjson_mut_val *val,
                                  const struct tt_field_path *path)
 {
     enum { USER_MAX = 1000000000 };
     static const struct {
         const char *name;
         int64_t value;
-    } own[] = {{"system-cluster-critical", 2000000000}, {"system-node-critical", 2000001000}};
+    } reserved[] = {{"system-cluster-critical", 2000000000}, {"system-node-critical", 2000001000}};
     struct tt_str name = tt_json_mut_get_str(val, "metadata.name");
     int64_t value = tt_json_mut_get_i64(val, "value", 0);
-    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
-        if (tt_str_eq_c(name, own[i].name) && value == own[i].value) {
+    for (size_t i = 0; i < sizeof reserved / sizeof reserved[0]; i++) {
+        if (tt_str_eq_c(name, reserved[i].name) && value == reserved[i].value) {
             return;
         }
     }
@@ -120,10 +120,10 @@ static void priority_class_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-const struct tt_rule kinds_rules_scheduling[] = {
-    {"priorityClass", NULL, priority_class_check, NULL},
-    {"toleration", NULL, toleration_check, NULL},
-    {"nodeSelectorRequirement", NULL, node_requirement_check, NULL},
-    {"spread", NULL, spread_check, NULL},
+const struct tt_rule kinds_validate_scheduling[] = {
+    {"priorityClass", NULL, validate_priority_class, NULL},
+    {"toleration", NULL, validate_toleration, NULL},
+    {"nodeSelectorRequirement", NULL, validate_node_requirement, NULL},
+    {"spread", NULL, validate_spread, NULL},
     {.name = NULL},
 };

@@ -6,7 +6,7 @@
 #include "model/schema/validation.h"
 
 /* Defaults a volume without a source to emptyDir. */
-static bool volume_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_volume(struct rule_default *ctx, yyjson_mut_val *val)
 {
     if (yyjson_mut_obj_size(val) != 1 || tt_json_mut_get_str(val, "name").len == 0) {
         return true;
@@ -46,7 +46,7 @@ static void check_empty_dir(struct rule_check *ctx, yyjson_mut_val *empty,
     }
 }
 
-static void volume_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_volume(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     static const char *const named[][2] = {{"secret", "secretName"}, {"configMap", "name"}};
@@ -70,12 +70,12 @@ static void volume_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- projected volumes ---- */
 
-struct projecting {
+struct projection {
     struct rule_check *ctx; /* borrowed */
     struct name_set paths;  /* file paths seen so far */
 };
 
-static void check_path(struct projecting *all, struct tt_str file, const struct tt_field_path *path)
+static void check_path(struct projection *all, struct tt_str file, const struct tt_field_path *path)
 {
     if (file.len > 0 && !name_set_add(&all->paths, file)) {
         rule_cause(all->ctx, TT_ISSUE_INVALID, path, "path",
@@ -84,7 +84,7 @@ static void check_path(struct projecting *all, struct tt_str file, const struct 
     }
 }
 
-static void check_source(struct projecting *all, yyjson_mut_val *source,
+static void check_source(struct projection *all, yyjson_mut_val *source,
                          const struct tt_field_path *path)
 {
     size_t i, n, m;
@@ -127,13 +127,13 @@ static size_t count_files(yyjson_mut_val *sources)
     return count;
 }
 
-static void projected_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_projected(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     yyjson_mut_val *sources = yyjson_mut_obj_get(val, "sources"), *source;
     struct tt_field_path list = {.parent = path, .name = TT_STR("sources")};
     struct tt_field_path here = {.parent = &list};
-    struct projecting all = {.ctx = ctx};
+    struct projection all = {.ctx = ctx};
     size_t n;
     name_set_init(&all.paths, ctx->arena, count_files(sources));
     yyjson_mut_arr_foreach(sources, here.index, n, source)
@@ -144,7 +144,7 @@ static void projected_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- downward API ---- */
 
-static void downward_file_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_downward_file(struct rule_check *ctx, yyjson_mut_val *val,
                                 const struct tt_field_path *path)
 {
     bool is_field = yyjson_mut_obj_get(val, "fieldRef") != NULL;
@@ -194,7 +194,7 @@ static void check_subscript(struct rule_check *ctx, struct tt_str field, struct 
 
 /* Validates a fieldRef. Environment variables are set only once, so whole label and annotation maps
  * are available only as files. */
-static void field_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_field_ref(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     static const char *const fields[] = {
@@ -230,10 +230,10 @@ static void field_check(struct rule_check *ctx, yyjson_mut_val *val,
                            : "\"metadata.annotations\", \"metadata.labels\"");
 }
 
-const struct tt_rule kinds_rules_volume[] = {
-    {"volume", volume_fill, volume_check, NULL},
-    {"projected", NULL, projected_check, NULL},
-    {"downwardFile", NULL, downward_file_check, NULL},
-    {"field", NULL, field_check, NULL},
+const struct tt_rule kinds_validate_volume[] = {
+    {"volume", default_volume, validate_volume, NULL},
+    {"projected", NULL, validate_projected, NULL},
+    {"downwardFile", NULL, validate_downward_file, NULL},
+    {"field", NULL, validate_field_ref, NULL},
     {.name = NULL},
 };

@@ -1,7 +1,7 @@
 #include "model/kinds/extensions/expression.h"
 
 int tt_expression_compile(struct tt_arena *arena, struct tt_str text,
-                          enum tt_expression_variable place, enum tt_cel_type wanted,
+                          enum tt_expression_variable scope, enum tt_cel_type expected,
                           struct tt_cel **ret_cel, struct tt_err *err)
 {
     static const struct tt_str names[TT_EXPRESSION_ALL] = {
@@ -12,7 +12,7 @@ int tt_expression_compile(struct tt_arena *arena, struct tt_str text,
         [TT_EXPRESSION_NAMESPACE] = {"namespaceObject", 15},
         [TT_EXPRESSION_VARIABLES] = {"variables", 9},
     };
-    const struct tt_cel_names known = {names, (size_t)place};
+    const struct tt_cel_names known = {names, (size_t)scope};
     struct tt_err why;
     tt_err_init(&why);
     int r = tt_cel_compile(arena, text, &known, ret_cel, &why);
@@ -20,8 +20,8 @@ int tt_expression_compile(struct tt_arena *arena, struct tt_str text,
         return TT_FAIL(err, r == TT_ENOTFOUND ? TT_EINVALID : r, "compilation failed: %s",
                        tt_err_cause(&why));
     }
-    return wanted == TT_CEL_FAILED || tt_cel_may_be(*ret_cel, wanted)
+    return expected == TT_CEL_FAILED || tt_cel_may_be(*ret_cel, expected)
                ? TT_OK
                : TT_FAIL(err, TT_EINVALID, "must evaluate to %s",
-                         wanted == TT_CEL_BOOL ? "bool" : "string");
+                         expected == TT_CEL_BOOL ? "bool" : "string");
 }

@@ -22,7 +22,7 @@ enum tt_expression_variable {
     TT_EXPRESSION_ALL,                                 /* scope: everything else in a policy */
 };
 int tt_expression_compile(struct tt_arena *arena, struct tt_str text,
-                          enum tt_expression_variable place, enum tt_cel_type wanted,
+                          enum tt_expression_variable scope, enum tt_cel_type expected,
                           struct tt_cel **ret_cel, struct tt_err *err) TT_MUST_USE;
 
 #endif

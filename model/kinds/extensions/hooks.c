@@ -2,8 +2,8 @@
 #include "model/kinds/extensions/hooks.h"
 
 #define NO_AUDIT   "has no effect: audit logging is not supported yet"
-#define NO_PASSING "not supported yet: requests for this API are not proxied to the service"
-#define BY_EGRESS  "called only if the server's --egress option allows its host"
+#define NO_AGGREGATION "not supported yet: requests for this API are not proxied to the service"
+#define NEEDS_EGRESS  "called only if the server's --egress option allows its host"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
     {"spec", NULL, TT_WARN_NO_EFFECT},
@@ -11,12 +11,12 @@ static const struct tt_field_warning flow_schema_warnings[] = {
 };
 
 static const struct tt_field_warning api_service_warnings[] = {
-    {"spec.service", NULL, NO_PASSING},
+    {"spec.service", NULL, NO_AGGREGATION},
     {.path = NULL},
 };
 
 static const struct tt_field_warning mutating_webhook_configuration_warnings[] = {
-    {"webhooks.clientConfig.url", NULL, BY_EGRESS},
+    {"webhooks.clientConfig.url", NULL, NEEDS_EGRESS},
     {.path = NULL},
 };
 
@@ -31,7 +31,7 @@ static const struct tt_field_warning validating_admission_policy_binding_warning
 };
 
 static const struct tt_field_warning validating_webhook_configuration_warnings[] = {
-    {"webhooks.clientConfig.url", NULL, BY_EGRESS},
+    {"webhooks.clientConfig.url", NULL, NEEDS_EGRESS},
     {.path = NULL},
 };
 
@@ -44,7 +44,7 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("apiregistration.k8s.io", "APIService", "apiservices"),
      .warnings = api_service_warnings},
     {TT_KIND("apiextensions.k8s.io", "CustomResourceDefinition", "customresourcedefinitions"),
-     .warn = kinds_advise_definition},
+     .warn = kinds_warn_crd},
     {TT_KIND("flowcontrol.apiserver.k8s.io", "FlowSchema", "flowschemas"),
      .warnings = flow_schema_warnings},
     {TT_KIND("admissionregistration.k8s.io", "MutatingWebhookConfiguration",
@@ -64,11 +64,11 @@ static const struct tt_kind_hooks kinds[] = {
      .warnings = validating_webhook_configuration_warnings},
 };
 
-static const struct tt_rule *const rules[] = {kinds_rules_definition, kinds_rules_webhook, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_crd, kinds_validate_webhook, NULL};
 
 const struct tt_area kinds_area_extensions = {
     .kinds = kinds,
     .kind_count = sizeof kinds / sizeof kinds[0],
-    .rules = rules,
+    .validators = validators,
     .cells = kinds_cells_extensions,
 };

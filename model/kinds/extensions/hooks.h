@@ -8,11 +8,11 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_rules_definition[];
-extern const struct tt_rule kinds_rules_webhook[];
+extern const struct tt_rule kinds_validate_crd[];
+extern const struct tt_rule kinds_validate_webhook[];
 extern const struct cell_rendering kinds_cells_extensions[];
 
 /* Warns about the features of a CustomResourceDefinition that are not supported. */
-void kinds_advise_definition(struct tt_issues *issues, yyjson_mut_val *root);
+void kinds_warn_crd(struct tt_issues *issues, yyjson_mut_val *root);
 
 #endif

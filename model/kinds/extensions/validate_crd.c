@@ -25,7 +25,7 @@ static size_t lower(struct tt_str kind, char out[NAME_SIZE_MAX + 1])
     return size;
 }
 
-static bool definition_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_crd(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *names = tt_json_mut_get(val, "spec.names");
     struct tt_str kind = tt_json_mut_get_text(names, "kind");
@@ -47,10 +47,10 @@ static void check_label(struct rule_check *ctx, yyjson_mut_val *names, const cha
                         const struct tt_field_path *path)
 {
     struct tt_str text = tt_json_mut_get_text(names, name);
-    char small[NAME_SIZE_MAX + 1];
-    const char *why = text.len > 0 ? format_dns1035_label(tt_str(small, lower(text, small))) : NULL;
+    char lowered[NAME_SIZE_MAX + 1];
+    const char *why = text.len > 0 ? format_dns1035_label(tt_str(lowered, lower(text, lowered))) : NULL;
     bool is_kind = name[0] == 'k' || name[0] == 'l';
-    if (why == NULL && !is_kind && text.len > 0 && !tt_str_eq_c(text, small)) {
+    if (why == NULL && !is_kind && text.len > 0 && !tt_str_eq_c(text, lowered)) {
         why = "must be lower case";
     }
     if (why != NULL) {
@@ -94,13 +94,13 @@ static bool is_json_path(struct rule_check *ctx, struct tt_str text)
 }
 
 static void check_path(struct rule_check *ctx, yyjson_mut_val *val, const char *name,
-                       const struct tt_field_path *path, const char *below)
+                       const struct tt_field_path *path, const char *prefix)
 {
     struct tt_str text = tt_json_mut_get_text(val, name);
-    if (text.len > 0 && (!is_json_path(ctx, text) || !tt_str_starts(text, tt_str_c(below)))) {
+    if (text.len > 0 && (!is_json_path(ctx, text) || !tt_str_starts(text, tt_str_c(prefix)))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, name,
                    "Invalid value: %s: should be a simple json path starting with %s",
-                   rule_show(ctx, yyjson_mut_obj_get(val, name)), below);
+                   rule_format_value(ctx, yyjson_mut_obj_get(val, name)), prefix);
     }
 }
 
@@ -167,7 +167,7 @@ static void check_versions(struct rule_check *ctx, yyjson_mut_val *spec,
             if (tt_str_eq(tt_json_mut_get_text(yyjson_mut_arr_get(versions, i), "name"),
                           tt_json_mut_get_text(version, "name"))) {
                 rule_cause(ctx, TT_ISSUE_DUPLICATE, &here, "name", "Duplicate value: %s",
-                           rule_show(ctx, yyjson_mut_obj_get(version, "name")));
+                           rule_format_value(ctx, yyjson_mut_obj_get(version, "name")));
             }
         }
     }
@@ -212,7 +212,7 @@ static void check_conversion(struct rule_check *ctx, yyjson_mut_val *conversion,
     }
 }
 
-static void definition_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_crd(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
     const struct tt_field_path here = {.parent = path, .name = TT_STR("spec")};
@@ -231,56 +231,56 @@ static void definition_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* Reports whether a member with this name exists at any depth. Recursion is bounded by the depth
  * limit of parsed documents. */
-static bool has_word(yyjson_mut_val *val, const char *name)
+static bool has_member(yyjson_mut_val *val, const char *name)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
     bool found = yyjson_mut_obj_get(val, name) != NULL;
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
-        found = found || has_word(item, name);
+        found = found || has_member(item, name);
     }
     yyjson_mut_arr_foreach(val, i, n, item)
     {
-        found = found || has_word(item, name);
+        found = found || has_member(item, name);
     }
     return found;
 }
 
 /* Returns the first unknown string format at any depth, or "". Recursion is bounded by the depth
  * limit of parsed documents. */
-static struct tt_str find_unchecked_format(yyjson_mut_val *val)
+static struct tt_str find_unknown_format(yyjson_mut_val *val)
 {
     size_t i, n;
     yyjson_mut_val *key, *item;
     struct tt_str found = tt_json_mut_get_text(val, "format");
-    found = found.len > 0 && !schema_format_is_checked(found) ? found : TT_STR("");
+    found = found.len > 0 && !schema_format_is_known(found) ? found : TT_STR("");
     yyjson_mut_obj_foreach(val, i, n, key, item)
     {
-        found = found.len > 0 ? found : find_unchecked_format(item);
+        found = found.len > 0 ? found : find_unknown_format(item);
     }
     yyjson_mut_arr_foreach(val, i, n, item)
     {
-        found = found.len > 0 ? found : find_unchecked_format(item);
+        found = found.len > 0 ? found : find_unknown_format(item);
     }
     return found;
 }
 
-void kinds_advise_definition(struct tt_issues *issues, yyjson_mut_val *root)
+void kinds_warn_crd(struct tt_issues *issues, yyjson_mut_val *root)
 {
     yyjson_mut_val *versions = tt_json_mut_get(root, "spec.versions");
-    struct tt_str rule = schema_rules_unchecked(versions);
+    struct tt_str rule = schema_rules_unenforced(versions);
     if (rule.len > 0) {
         tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.versions"),
                       "spec.versions: x-kubernetes-validations: this rule uses an unsupported function and is not enforced: %.*s",
                       TT_STR_ARG(tt_str_head(rule, NAME_SIZE_MAX)));
     }
-    if (has_word(versions, "deprecationWarning")) {
+    if (has_member(versions, "deprecationWarning")) {
         tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.versions"),
                       "spec.versions: deprecationWarning: not supported yet: clients that use the "
                       "version are not warned");
     }
-    struct tt_str format = find_unchecked_format(versions);
+    struct tt_str format = find_unknown_format(versions);
     if (format.len > 0) {
         tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.versions"),
                       "spec.versions: unrecognized format \"%.*s\": values are not checked",
@@ -288,7 +288,7 @@ void kinds_advise_definition(struct tt_issues *issues, yyjson_mut_val *root)
     }
 }
 
-const struct tt_rule kinds_rules_definition[] = {
-    {"definition", definition_fill, definition_check, NULL},
+const struct tt_rule kinds_validate_crd[] = {
+    {"definition", default_crd, validate_crd, NULL},
     {.name = NULL},
 };

@@ -62,7 +62,7 @@ void rule_check_client(struct rule_check *ctx, yyjson_mut_val *client,
 
 /* Compiles the CEL expression in a member. An expected type of TT_CEL_FAILED accepts any type. */
 static void check_expression(struct rule_check *ctx, yyjson_mut_val *val, const char *member,
-                             enum tt_expression_variable place, enum tt_cel_type wanted,
+                             enum tt_expression_variable scope, enum tt_cel_type expected,
                              const struct tt_field_path *path)
 {
     struct tt_str text = tt_json_mut_get_str(val, member);
@@ -70,13 +70,13 @@ static void check_expression(struct rule_check *ctx, yyjson_mut_val *val, const 
     struct tt_err why;
     tt_err_init(&why);
     if (text.len > 0 &&
-        tt_expression_compile(ctx->arena, text, place, wanted, &cel, &why) != TT_OK) {
+        tt_expression_compile(ctx->arena, text, scope, expected, &cel, &why) != TT_OK) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, member, "Invalid value: \"%.*s\": %s",
                    TT_STR_ARG(tt_str_head(text, 128)), tt_err_cause(&why));
     }
 }
 
-static void match_condition_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_match_condition(struct rule_check *ctx, yyjson_mut_val *val,
                                   const struct tt_field_path *path)
 {
     bool is_webhook = yyjson_mut_obj_get(ctx->root, "webhooks") != NULL;
@@ -96,58 +96,58 @@ static void check_conditions(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- policies ---- */
 
-static void validation_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_policy_validation(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
     check_expression(ctx, val, "expression", TT_EXPRESSION_ALL, TT_CEL_BOOL, path);
     check_expression(ctx, val, "messageExpression", TT_EXPRESSION_ALL, TT_CEL_STRING, path);
 }
 
-static void variable_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_variable(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     check_expression(ctx, val, "expression", TT_EXPRESSION_ALL, TT_CEL_FAILED, path);
 }
 
-static void policy_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_policy(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     const struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
     const struct tt_field_path match = {.parent = &spec, .name = TT_STR("matchConstraints")};
-    yyjson_mut_val *said = yyjson_mut_obj_get(val, "spec");
-    yyjson_mut_val *constraints = yyjson_mut_obj_get(said, "matchConstraints");
+    yyjson_mut_val *spec_val = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *constraints = yyjson_mut_obj_get(spec_val, "matchConstraints");
     if (constraints != NULL &&
         yyjson_mut_arr_size(yyjson_mut_obj_get(constraints, "resourceRules")) == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, &match, "resourceRules", "Required value");
     }
-    if (yyjson_mut_arr_size(yyjson_mut_obj_get(said, "validations")) +
-            yyjson_mut_arr_size(yyjson_mut_obj_get(said, "auditAnnotations")) ==
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(spec_val, "validations")) +
+            yyjson_mut_arr_size(yyjson_mut_obj_get(spec_val, "auditAnnotations")) ==
         0) {
         rule_cause(
             ctx, TT_ISSUE_REQUIRED, &spec, "validations",
             "Required value: validations or auditAnnotations must contain at least one item");
     }
-    check_conditions(ctx, said, &spec);
+    check_conditions(ctx, spec_val, &spec);
 }
 
-static void binding_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_binding(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
     const struct tt_field_path spec = {.parent = path, .name = TT_STR("spec")};
     const struct tt_field_path params = {.parent = &spec, .name = TT_STR("paramRef")};
-    yyjson_mut_val *said = yyjson_mut_obj_get(val, "spec");
-    yyjson_mut_val *actions = yyjson_mut_obj_get(said, "validationActions");
-    yyjson_mut_val *where = yyjson_mut_obj_get(said, "paramRef");
+    yyjson_mut_val *spec_val = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *actions = yyjson_mut_obj_get(spec_val, "validationActions");
+    yyjson_mut_val *param_ref = yyjson_mut_obj_get(spec_val, "paramRef");
     if (count_of(actions, "Deny") > 0 && count_of(actions, "Warn") > 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, &spec, "validationActions",
                    "Invalid value: must not contain both Deny and Warn (repeating the same "
                    "validation failure information in the API response and headers serves no "
                    "purpose)");
     }
-    if (yyjson_mut_obj_get(where, "selector") != NULL) {
+    if (yyjson_mut_obj_get(param_ref, "selector") != NULL) {
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, &params, "selector",
                    "Forbidden: selectors are not supported; specify one parameter object by name");
-    } else if (where != NULL && tt_json_mut_get_str(where, "name").len == 0) {
+    } else if (param_ref != NULL && tt_json_mut_get_str(param_ref, "name").len == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, &params, "name", "Required value");
     }
 }
@@ -169,7 +169,7 @@ static void check_name(struct rule_check *ctx, struct tt_str name, const struct 
     }
 }
 
-static size_t same_names(yyjson_mut_val *webhooks, struct tt_str name)
+static size_t count_named(yyjson_mut_val *webhooks, struct tt_str name)
 {
     size_t i, n, count = 0;
     yyjson_mut_val *webhook;
@@ -180,14 +180,14 @@ static size_t same_names(yyjson_mut_val *webhooks, struct tt_str name)
     return count;
 }
 
-static void webhook_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_webhook(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
     struct tt_str name = tt_json_mut_get_str(val, "name");
     yyjson_mut_val *versions = yyjson_mut_obj_get(val, "admissionReviewVersions");
     check_name(ctx, name, path);
     rule_check_client(ctx, yyjson_mut_obj_get(val, "clientConfig"), path);
-    if (same_names(yyjson_mut_obj_get(ctx->root, "webhooks"), name) > 1) {
+    if (count_named(yyjson_mut_obj_get(ctx->root, "webhooks"), name) > 1) {
         rule_cause(ctx, TT_ISSUE_DUPLICATE, path, "name", "Duplicate value: \"%.*s\"",
                    TT_STR_ARG(tt_str_head(name, 128)));
     }
@@ -200,34 +200,34 @@ static void webhook_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- webhook rules ---- */
 
-static void stands_alone(struct rule_check *ctx, yyjson_mut_val *rule, const char *member,
-                         const char *all, const struct tt_field_path *path)
+static void check_wildcard(struct rule_check *ctx, yyjson_mut_val *rule, const char *member,
+                         const char *wildcard, const struct tt_field_path *path)
 {
     yyjson_mut_val *list = yyjson_mut_obj_get(rule, member);
     if (yyjson_mut_arr_size(list) == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, member, "Required value");
-    } else if (count_of(list, all) > 0 && yyjson_mut_arr_size(list) > 1) {
+    } else if (count_of(list, wildcard) > 0 && yyjson_mut_arr_size(list) > 1) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, member,
-                   "Invalid value: if '%s' is present, must not specify others", all);
+                   "Invalid value: if '%s' is present, must not specify others", wildcard);
     }
 }
 
-static void webhook_rule_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_webhook_rule(struct rule_check *ctx, yyjson_mut_val *val,
                                const struct tt_field_path *path)
 {
-    stands_alone(ctx, val, "operations", "*", path);
-    stands_alone(ctx, val, "apiGroups", "*", path);
-    stands_alone(ctx, val, "apiVersions", "*", path);
-    stands_alone(ctx, val, "resources", "*/*", path);
+    check_wildcard(ctx, val, "operations", "*", path);
+    check_wildcard(ctx, val, "apiGroups", "*", path);
+    check_wildcard(ctx, val, "apiVersions", "*", path);
+    check_wildcard(ctx, val, "resources", "*/*", path);
 }
 
-const struct tt_rule kinds_rules_webhook[] = {
-    {"webhook", NULL, webhook_check, NULL},
-    {"webhookRule", NULL, webhook_rule_check, NULL},
-    {"matchCondition", NULL, match_condition_check, NULL},
-    {"policy", NULL, policy_check, NULL},
-    {"policyValidation", NULL, validation_check, NULL},
-    {"policyVariable", NULL, variable_check, NULL},
-    {"policyBinding", NULL, binding_check, NULL},
+const struct tt_rule kinds_validate_webhook[] = {
+    {"webhook", NULL, validate_webhook, NULL},
+    {"webhookRule", NULL, validate_webhook_rule, NULL},
+    {"matchCondition", NULL, validate_match_condition, NULL},
+    {"policy", NULL, validate_policy, NULL},
+    {"policyValidation", NULL, validate_policy_validation, NULL},
+    {"policyVariable", NULL, validate_variable, NULL},
+    {"policyBinding", NULL, validate_binding, NULL},
     {.name = NULL},
 };

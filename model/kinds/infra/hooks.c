@@ -6,12 +6,12 @@
 static int check_terraform_state(const struct tt_object *state, struct tt_err *err)
 {
     struct tt_str name = tt_object_name(state);
-    struct tt_str who = tt_json_mut_get_str(state->root, "status.lock.who");
+    struct tt_str holder = tt_json_mut_get_str(state->root, "status.lock.who");
     int64_t count = tt_json_mut_get_i64(state->root, "status.resources", 0);
     if (tt_json_mut_get_str(state->root, "status.lock.id").len > 0) {
         return TT_FAIL(err, TT_ECONFLICT,
                        "terraformstates \"%.*s\" is locked by %.*s: wait, or release the lock (tuttictl terraform unlock)",
-                       TT_STR_ARG(name), TT_STR_ARG(who));
+                       TT_STR_ARG(name), TT_STR_ARG(holder));
     }
     if (count < 0) {
         return TT_FAIL(err, TT_ECONFLICT,
@@ -25,19 +25,19 @@ static int check_terraform_state(const struct tt_object *state, struct tt_err *e
 }
 
 static const struct tt_kind_hooks kinds[] = {
-    {TT_KIND("infra.tutti.dev", "Stack", "stacks"), .strategy.is_sealed = true},
-    {TT_KIND("infra.tutti.dev", "StackRevision", "stackrevisions"), .strategy.is_sealed = true,
+    {TT_KIND("infra.tutti.dev", "Stack", "stacks"), .strategy.is_encrypted = true},
+    {TT_KIND("infra.tutti.dev", "StackRevision", "stackrevisions"), .strategy.is_encrypted = true,
      .readiness.has_no_condition = true},
     {TT_KIND("infra.tutti.dev", "TerraformState", "terraformstates"),
      .strategy.check_delete = check_terraform_state, .readiness.has_no_condition = true},
     {TT_KIND("infra.tutti.dev", "TerraformStateRevision", "terraformstaterevisions"),
-     .strategy.is_sealed = true, .readiness.has_no_condition = true},
+     .strategy.is_encrypted = true, .readiness.has_no_condition = true},
 };
 
-static const struct tt_rule *const rules[] = {kinds_rules_cloud, kinds_rules_dns, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_cloud, kinds_validate_dns, NULL};
 
 const struct tt_area kinds_area_infra = {
     .kinds = kinds,
     .kind_count = sizeof kinds / sizeof kinds[0],
-    .rules = rules,
+    .validators = validators,
 };

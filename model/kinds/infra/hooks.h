@@ -8,7 +8,7 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_rules_cloud[];
-extern const struct tt_rule kinds_rules_dns[];
+extern const struct tt_rule kinds_validate_cloud[];
+extern const struct tt_rule kinds_validate_dns[];
 
 #endif

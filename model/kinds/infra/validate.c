@@ -10,7 +10,7 @@ static bool has(yyjson_mut_val *val, const char *name)
 }
 
 /* Requires exactly one of provider and aws, and rejects settings that aws would ignore. */
-static void server_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_server(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     bool is_aws = has(val, "aws");
@@ -26,7 +26,7 @@ static void server_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void balancer_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_load_balancer(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     bool is_aws = has(val, "aws");
@@ -41,23 +41,23 @@ static void balancer_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void health_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_health_check(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
-    struct tt_str page = tt_json_mut_get_str(val, "path");
+    struct tt_str http_path = tt_json_mut_get_str(val, "path");
     bool has_port = tt_json_mut_get_i64(val, "port", 0) > 0;
-    if (!has_port && (page.len > 0 || !yyjson_mut_is_true(yyjson_mut_obj_get(val, "agent")))) {
+    if (!has_port && (http_path.len > 0 || !yyjson_mut_is_true(yyjson_mut_obj_get(val, "agent")))) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "port",
                    "Required value: the port to probe, unless only the agent is checked");
     }
-    if (page.len > 0 && !tt_str_starts(page, TT_STR("/"))) {
+    if (http_path.len > 0 && !tt_str_starts(http_path, TT_STR("/"))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "path", "Invalid value: must begin with '/'");
     }
 }
 
-const struct tt_rule kinds_rules_cloud[] = {
-    {"healthCheck", NULL, health_check, NULL},
-    {"server", NULL, server_check, NULL},
-    {"loadBalancer", NULL, balancer_check, NULL},
+const struct tt_rule kinds_validate_cloud[] = {
+    {"healthCheck", NULL, validate_health_check, NULL},
+    {"server", NULL, validate_server, NULL},
+    {"loadBalancer", NULL, validate_load_balancer, NULL},
     {.name = NULL},
 };

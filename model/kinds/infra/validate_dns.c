@@ -110,7 +110,7 @@ static bool has_numbers(struct tt_str value, int count, uint64_t max)
     return tt_str_trim(value).len > 0;
 }
 
-static const char *value_problem(struct tt_str type, struct tt_str value)
+static const char *value_error(struct tt_str type, struct tt_str value)
 {
     if (value.len == 0 || value.len > VALUE_MAX_SIZE) {
         return "must have 1 to 4096 characters";
@@ -153,11 +153,11 @@ static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
     }
     yyjson_mut_arr_foreach(values, here.index, n, value)
     {
-        const char *why = value_problem(type, tt_json_mut_str_of(value));
+        const char *why = value_error(type, tt_json_mut_str_of(value));
         size += tt_json_mut_str_of(value).len;
         if (why != NULL) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, "", "Invalid value: %s: %s",
-                       rule_show(ctx, value), why);
+                       rule_format_value(ctx, value), why);
         }
     }
     if (size > VALUES_MAX_SIZE) {
@@ -168,7 +168,7 @@ static void check_values(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 /* Validates the DNS provider: exactly one of server and aws. */
-static void check_keeper(struct rule_check *ctx, yyjson_mut_val *val,
+static void check_provider(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     struct tt_str server = tt_json_mut_get_str(val, "server");
@@ -192,7 +192,7 @@ static bool is_apex(struct tt_str name, struct tt_str zone)
                                       tt_str_eq_nocase(without_dot(name), without_dot(zone)));
 }
 
-static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_record_set(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
     struct tt_str zone = tt_json_mut_get_str(val, "zone"), name = tt_json_mut_get_str(val, "name");
@@ -200,7 +200,7 @@ static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
                           yyjson_mut_obj_get(ctx->root, "spec"))) {
         return; /* an object stored under laxer validation must be able to drop its finalizer */
     }
-    check_keeper(ctx, val, path);
+    check_provider(ctx, val, path);
     if (zone.len > 0 && !is_dns_name(zone)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "zone",
                    "Invalid value: \"%.*s\": must be the name of a zone, such as example.com",
@@ -224,7 +224,7 @@ static void record_set_check(struct rule_check *ctx, yyjson_mut_val *val,
     check_values(ctx, val, path);
 }
 
-const struct tt_rule kinds_rules_dns[] = {
-    {"recordSet", NULL, record_set_check, NULL},
+const struct tt_rule kinds_validate_dns[] = {
+    {"recordSet", NULL, validate_record_set, NULL},
     {.name = NULL},
 };

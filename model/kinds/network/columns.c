@@ -25,13 +25,13 @@ static void hosts(struct cell *cell)
 
 static void address(struct cell *cell)
 {
-    yyjson_val *place;
+    yyjson_val *ingress;
     size_t i, n, shown = 0;
-    yyjson_arr_foreach(tt_json_get(cell->root, "status.loadBalancer.ingress"), i, n, place)
+    yyjson_arr_foreach(tt_json_get(cell->root, "status.loadBalancer.ingress"), i, n, ingress)
     {
-        struct tt_str ip = tt_json_get_str(place, "ip");
+        struct tt_str ip = tt_json_get_str(ingress, "ip");
         tt_buf_c(cell->buf, shown++ > 0 ? "," : "");
-        tt_buf_str(cell->buf, ip.len > 0 ? ip : tt_json_get_str(place, "hostname"));
+        tt_buf_str(cell->buf, ip.len > 0 ? ip : tt_json_get_str(ingress, "hostname"));
     }
 }
 
@@ -43,15 +43,15 @@ static void ports(struct cell *cell)
 
 static void parameters(struct cell *cell)
 {
-    yyjson_val *of = tt_json_get(cell->root, "spec.parameters");
-    struct tt_str group = tt_json_get_str(of, "apiGroup");
-    if (of == NULL) {
+    yyjson_val *ref = tt_json_get(cell->root, "spec.parameters");
+    struct tt_str group = tt_json_get_str(ref, "apiGroup");
+    if (ref == NULL) {
         tt_buf_c(cell->buf, "<none>");
         return;
     }
-    tt_buf_printf(cell->buf, "%.*s%s%.*s/%.*s", TT_STR_ARG(tt_json_get_str(of, "kind")),
+    tt_buf_printf(cell->buf, "%.*s%s%.*s/%.*s", TT_STR_ARG(tt_json_get_str(ref, "kind")),
                   group.len > 0 ? "." : "", TT_STR_ARG(group),
-                  TT_STR_ARG(tt_json_get_str(of, "name")));
+                  TT_STR_ARG(tt_json_get_str(ref, "name")));
 }
 
 static void slice_ports(struct cell *cell)

@@ -8,8 +8,8 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_rules_network[];
-extern const struct tt_rule kinds_rules_ingress[];
+extern const struct tt_rule kinds_validate_network[];
+extern const struct tt_rule kinds_validate_ingress[];
 extern const struct cell_rendering kinds_cells_network[];
 
 #endif

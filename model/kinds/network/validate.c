@@ -9,7 +9,7 @@
 
 enum { ADDRESS_SIZE = 16, ADDRESS_TEXT_SIZE = 46, TYPES_MAX = 2 };
 
-static bool policy_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_policy(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *types = yyjson_mut_obj_get(val, "policyTypes");
     if (yyjson_mut_arr_size(types) > 0) {
@@ -22,14 +22,14 @@ static bool policy_fill(struct rule_default *ctx, yyjson_mut_val *val)
            tt_json_put(ctx->doc, val, TT_STR("policyTypes"), types);
 }
 
-static void policy_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_policy(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     yyjson_mut_val *types = yyjson_mut_obj_get(val, "policyTypes");
     if (yyjson_mut_arr_size(types) > TYPES_MAX) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "policyTypes",
                    "Invalid value: %s: may not specify more than two policyTypes",
-                   rule_show(ctx, types));
+                   rule_format_value(ctx, types));
     }
 }
 
@@ -53,11 +53,11 @@ static void check_range(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (why != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "endPort", "Invalid value: %s: %s",
-                   rule_show(ctx, end), why);
+                   rule_format_value(ctx, end), why);
     }
 }
 
-static void port_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_port(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
     yyjson_mut_val *port = yyjson_mut_obj_get(val, "port");
@@ -70,7 +70,7 @@ static void port_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
     if (why != NULL) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "port", "Invalid value: %s: %s",
-                   rule_show(ctx, port), why);
+                   rule_format_value(ctx, port), why);
     }
     if (yyjson_mut_obj_get(val, "endPort") != NULL) {
         check_range(ctx, val, path);
@@ -79,7 +79,7 @@ static void port_check(struct rule_check *ctx, yyjson_mut_val *val,
 
 /* ---- peers ---- */
 
-static void peer_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_peer(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
     bool has_block = yyjson_mut_obj_get(val, "ipBlock") != NULL;
@@ -135,7 +135,7 @@ static bool is_within(const struct network *part, const struct network *whole)
            (mask == 0 || ((part->address[bytes] ^ whole->address[bytes]) & mask) == 0);
 }
 
-static void block_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_ip_block(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     yyjson_mut_val *cidr = yyjson_mut_obj_get(val, "cidr");
@@ -150,7 +150,7 @@ static void block_check(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_INVALID, path, "cidr",
                    "Invalid value: %s: must be a valid CIDR value, (e.g. 10.9.8.0/24 or "
                    "2001:db8::/64)",
-                   rule_show(ctx, cidr));
+                   rule_format_value(ctx, cidr));
         return;
     }
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(val, "except"), i, n, item)
@@ -160,15 +160,15 @@ static void block_check(struct rule_check *ctx, yyjson_mut_val *val,
         if (!read_network(tt_json_mut_str_of(item), &part) || !is_within(&part, &whole)) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, "",
                        "Invalid value: %s: must be a strict subset of `cidr`",
-                       rule_show(ctx, item));
+                       rule_format_value(ctx, item));
         }
     }
 }
 
-const struct tt_rule kinds_rules_network[] = {
-    {"networkPolicy", policy_fill, policy_check, NULL},
-    {"networkPolicyPort", NULL, port_check, NULL},
-    {"networkPolicyPeer", NULL, peer_check, NULL},
-    {"networkPolicyBlock", NULL, block_check, NULL},
+const struct tt_rule kinds_validate_network[] = {
+    {"networkPolicy", default_policy, validate_policy, NULL},
+    {"networkPolicyPort", NULL, validate_port, NULL},
+    {"networkPolicyPeer", NULL, validate_peer, NULL},
+    {"networkPolicyBlock", NULL, validate_ip_block, NULL},
     {.name = NULL},
 };

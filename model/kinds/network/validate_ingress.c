@@ -3,7 +3,7 @@
 
 #include "model/kinds/network/hooks.h"
 
-static void spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_spec(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
     if (yyjson_mut_arr_size(yyjson_mut_obj_get(val, "rules")) == 0 &&
@@ -13,13 +13,13 @@ static void spec_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-static void path_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_path(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
     struct tt_str type = tt_json_mut_get_str(val, "pathType");
     struct tt_str text = tt_json_mut_get_str(val, "path");
-    bool is_free = tt_str_eq_c(type, "ImplementationSpecific") && text.len == 0;
-    if (!is_free && !tt_str_starts(text, TT_STR("/"))) {
+    bool may_be_empty = tt_str_eq_c(type, "ImplementationSpecific") && text.len == 0;
+    if (!may_be_empty && !tt_str_starts(text, TT_STR("/"))) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "path",
                    "Invalid value: \"%.*s\": must be an absolute path",
                    TT_STR_ARG(tt_str_head(text, 128)));
@@ -38,7 +38,7 @@ static void check_port(struct rule_check *ctx, yyjson_mut_val *service,
     }
 }
 
-static void backend_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_backend(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
     yyjson_mut_val *service = yyjson_mut_obj_get(val, "service");
@@ -53,9 +53,9 @@ static void backend_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-const struct tt_rule kinds_rules_ingress[] = {
-    {"ingressSpec", NULL, spec_check, NULL},
-    {"ingressPath", NULL, path_check, NULL},
-    {"ingressBackend", NULL, backend_check, NULL},
+const struct tt_rule kinds_validate_ingress[] = {
+    {"ingressSpec", NULL, validate_spec, NULL},
+    {"ingressPath", NULL, validate_path, NULL},
+    {"ingressBackend", NULL, validate_backend, NULL},
     {.name = NULL},
 };

@@ -8,7 +8,7 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_rules_site[];
+extern const struct tt_rule kinds_validate_site[];
 extern const struct cell_rendering kinds_cells_site[];
 
 #endif

@@ -5,12 +5,12 @@ const struct tt_placed tt_placed[TT_PLACED_COUNT] = {
     {"apps/v1", "StatefulSet", "apps", "v1", "statefulsets", TT_PLACED_PODS, true},
     {"infra.tutti.dev/v1", "Stack", "infra.tutti.dev", "v1", "stacks", TT_PLACED_READY, true},
     {"workflow.tutti.dev/v1", "StateMachine", "workflow.tutti.dev", "v1", "statemachines",
-     TT_PLACED_AT_ONCE, true},
+     TT_PLACED_APPLIED, true},
     {"workflow.tutti.dev/v1", "Function", "workflow.tutti.dev", "v1", "functions",
-     TT_PLACED_AT_ONCE, false},
-    {"v1", "ConfigMap", "", "v1", "configmaps", TT_PLACED_AT_ONCE, false},
-    {"v1", "Secret", "", "v1", "secrets", TT_PLACED_AT_ONCE, false},
-    {"v1", "Service", "", "v1", "services", TT_PLACED_AT_ONCE, false},
+     TT_PLACED_APPLIED, false},
+    {"v1", "ConfigMap", "", "v1", "configmaps", TT_PLACED_APPLIED, false},
+    {"v1", "Secret", "", "v1", "secrets", TT_PLACED_APPLIED, false},
+    {"v1", "Service", "", "v1", "services", TT_PLACED_APPLIED, false},
 };
 
 const struct tt_placed *tt_placed_kind(struct tt_str api_version, struct tt_str kind)

@@ -16,16 +16,16 @@
 #define TT_PLACED_BY "site.tutti.dev/home"
 
 /* When a placed object counts as ready at the site. */
-enum tt_placed_end {
-    TT_PLACED_AT_ONCE, /* data only; ready once applied */
+enum tt_placed_readiness {
+    TT_PLACED_APPLIED, /* data only; ready once applied */
     TT_PLACED_PODS,    /* all pods are updated and ready */
     TT_PLACED_READY,   /* its Ready condition is True */
 };
 struct tt_placed {
     const char *api_version, *kind;       /* as in manifests */
     const char *group, *version, *plural; /* as in API paths */
-    enum tt_placed_end end;               /* what the site waits for */
-    bool is_work; /* selected by Placements; false: delivered as a dependency */
+    enum tt_placed_readiness readiness;               /* what the site waits for */
+    bool is_workload; /* selected by Placements; false: delivered as a dependency */
 };
 enum {
     TT_PLACED_COUNT = 8,

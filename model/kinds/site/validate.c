@@ -7,7 +7,7 @@
 enum { NAMESPACE_SIZE_MAX = 63 };
 
 /* Limits the name so that the site's namespace name is valid. */
-static void site_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_site(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
     size_t size_max = NAMESPACE_SIZE_MAX - strlen(TT_SITE_NAMESPACE);
@@ -19,7 +19,7 @@ static void site_check(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 /* Rejects replica settings for kinds without replicas, where they would be silently ignored. */
-static void replicas_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void check_replicas(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     yyjson_mut_val *kinds = tt_json_mut_get(val, "kinds"), *kind;
@@ -46,7 +46,7 @@ static void replicas_check(struct rule_check *ctx, yyjson_mut_val *val,
 /* Validates spec.local. Sites that control spec.replicas themselves would not scale up for a lost
  * site, so that conflicts with failover. Placements stored before this check may have both, and
  * everything but their spec can still be updated. */
-static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void check_local(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     bool is_stored = ctx->old != NULL && tt_json_equal(val, tt_json_mut_get(ctx->old, "spec"));
@@ -71,7 +71,7 @@ static void local_check(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 /* Validates a Placement's spec. Failover is meaningless if every site already runs all replicas. */
-static void placement_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_placement(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     bool can_move = tt_json_mut_get(val, "count") != NULL ||
@@ -89,12 +89,12 @@ static void placement_check(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_TOO_MANY, path, "siteNames",
                    "Too many: must have at most %d items; select sites by label", TT_PLACED_SITES_MAX);
     }
-    local_check(ctx, val, path);
-    replicas_check(ctx, val, path);
+    check_local(ctx, val, path);
+    check_replicas(ctx, val, path);
 }
 
-const struct tt_rule kinds_rules_site[] = {
-    {"placement", NULL, placement_check, NULL},
-    {"site", NULL, site_check, NULL},
+const struct tt_rule kinds_validate_site[] = {
+    {"placement", NULL, validate_placement, NULL},
+    {"site", NULL, validate_site, NULL},
     {.name = NULL},
 };

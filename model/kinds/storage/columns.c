@@ -1,16 +1,16 @@
 /* Computed table cells of PersistentVolumes, PersistentVolumeClaims and StorageClasses. */
 #include "model/kinds/storage/hooks.h"
 
-static void text(struct cell *cell, const char *path, const char *without)
+static void text(struct cell *cell, const char *path, const char *fallback)
 {
     struct tt_str value = tt_json_get_str(cell->root, path);
-    tt_buf_str(cell->buf, value.len > 0 ? value : tt_str_c(without));
+    tt_buf_str(cell->buf, value.len > 0 ? value : tt_str_c(fallback));
 }
 
 static void phase(struct cell *cell)
 {
-    bool is_ending = tt_json_get(cell->root, "metadata.deletionTimestamp") != NULL;
-    if (is_ending) {
+    bool is_deleting = tt_json_get(cell->root, "metadata.deletionTimestamp") != NULL;
+    if (is_deleting) {
         tt_buf_c(cell->buf, "Terminating");
     } else {
         text(cell, "status.phase", "Pending");
@@ -70,10 +70,10 @@ static void volume_mode(struct cell *cell)
 
 static void class_name(struct cell *cell)
 {
-    yyjson_val *marks = tt_json_get(cell->root, "metadata.annotations");
-    yyjson_val *mark = yyjson_obj_get(marks, "storageclass.kubernetes.io/is-default-class");
+    yyjson_val *annotations = tt_json_get(cell->root, "metadata.annotations");
+    yyjson_val *is_default = yyjson_obj_get(annotations, "storageclass.kubernetes.io/is-default-class");
     text(cell, "metadata.name", "");
-    tt_buf_c(cell->buf, tt_str_eq_c(tt_json_str_of(mark), "true") ? " (default)" : "");
+    tt_buf_c(cell->buf, tt_str_eq_c(tt_json_str_of(is_default), "true") ? " (default)" : "");
 }
 
 static void allows_expansion(struct cell *cell)

@@ -1,15 +1,15 @@
 /* The hooks of the storage kinds; see model/kinds/area.h. */
 #include "model/kinds/storage/hooks.h"
 
-#define NO_HASTE "tutti.dev/local claims always wait for their first pod"
+#define NO_IMMEDIATE "tutti.dev/local claims always wait for their first pod"
 #define NO_CSI   "CSI drivers are not supported yet: the field is stored but has no effect"
 
 static const struct tt_field_warning persistent_volume_claim_warnings[] = {
-    {"spec.accessModes", "ReadWriteOncePod", TT_WARN_NO_SINGLE},
+    {"spec.accessModes", "ReadWriteOncePod", TT_WARN_NO_RWOP},
     {"spec.dataSource", NULL, TT_WARN_NO_EFFECT},
     {"spec.dataSourceRef", NULL, TT_WARN_NO_EFFECT},
     {"spec.resources.limits", NULL, TT_WARN_NO_LIMIT},
-    {"spec.resources.requests.storage", NULL, TT_WARN_NO_BOUND},
+    {"spec.resources.requests.storage", NULL, TT_WARN_NO_QUOTA},
     {"spec.volumeAttributesClassName", NULL, TT_WARN_NO_EFFECT},
     {"spec.volumeMode", "Block", TT_WARN_NO_START},
     {.path = NULL},
@@ -31,7 +31,7 @@ static const struct tt_field_warning storage_class_warnings[] = {
     {"allowedTopologies", NULL, TT_WARN_NO_EFFECT},
     {"mountOptions", NULL, TT_WARN_NO_EFFECT},
     {"parameters", NULL, TT_WARN_NO_EFFECT},
-    {"volumeBindingMode", "Immediate", NO_HASTE},
+    {"volumeBindingMode", "Immediate", NO_IMMEDIATE},
     {.path = NULL},
 };
 
@@ -73,11 +73,11 @@ static const struct tt_kind_hooks kinds[] = {
      .warnings = volume_attachment_warnings},
 };
 
-static const struct tt_rule *const rules[] = {kinds_rules_storage, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_storage, NULL};
 
 const struct tt_area kinds_area_storage = {
     .kinds = kinds,
     .kind_count = sizeof kinds / sizeof kinds[0],
-    .rules = rules,
+    .validators = validators,
     .cells = kinds_cells_storage,
 };

@@ -8,7 +8,7 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_rules_storage[];
+extern const struct tt_rule kinds_validate_storage[];
 extern const struct cell_rendering kinds_cells_storage[];
 
 #endif

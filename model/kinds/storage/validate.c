@@ -13,7 +13,7 @@ static void require_modes(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
-static void claim_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_claim_spec(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
     struct tt_str size = tt_json_mut_get_str(val, "resources.requests.storage");
@@ -26,7 +26,7 @@ static void claim_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 /* Requires a spec. Without a default StorageClass, nothing else creates one. */
-static void claim_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_claim(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     if (!yyjson_mut_is_obj(yyjson_mut_obj_get(val, "spec"))) {
@@ -35,7 +35,7 @@ static void claim_check(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 /* Rejects a change of spec.volumeName once it is set. */
-static void claim_check_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_claim_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     struct tt_str was = tt_json_mut_get_str(old, "spec.volumeName");
     const struct tt_field_path spec = {.name = TT_STR("spec")};
@@ -49,11 +49,11 @@ static void check_path(struct rule_check *ctx, struct tt_str given, const char *
                        const struct tt_field_path *path)
 {
     struct tt_str rest = given, part;
-    bool is_fine = tt_str_starts(given, TT_STR("/"));
-    while (is_fine && tt_str_cut(&rest, '/', &part)) {
-        is_fine = !tt_str_eq_c(part, "..");
+    bool is_valid = tt_str_starts(given, TT_STR("/"));
+    while (is_valid && tt_str_cut(&rest, '/', &part)) {
+        is_valid = !tt_str_eq_c(part, "..");
     }
-    if (given.len > 0 && !is_fine) {
+    if (given.len > 0 && !is_valid) {
         const struct tt_field_path here = {.parent = path, .name = tt_str_c(source)};
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "path",
                    "Invalid value: \"%.*s\": must be an absolute path without '..'",
@@ -61,29 +61,29 @@ static void check_path(struct rule_check *ctx, struct tt_str given, const char *
     }
 }
 
-static void check_place(struct rule_check *ctx, yyjson_mut_val *val,
+static void check_location(struct rule_check *ctx, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
     yyjson_alc alc;
     tt_json_alc(ctx->arena, &alc);
     yyjson_val *spec = yyjson_doc_get_root(yyjson_mut_val_imut_copy(val, &alc));
     bool is_local = yyjson_obj_get(spec, "local") != NULL;
-    bool is_somewhere = yyjson_obj_get(spec, "nodeAffinity") != NULL;
-    if (!tt_volume_is_made(spec, tt_json_mut_get_str(ctx->root, "metadata.name"))) {
+    bool has_affinity = yyjson_obj_get(spec, "nodeAffinity") != NULL;
+    if (!tt_volume_is_provisioned(spec, tt_json_mut_get_str(ctx->root, "metadata.name"))) {
         check_path(ctx, tt_json_get_str(spec, "local.path"), "local", path);
     }
     check_path(ctx, tt_json_get_str(spec, "hostPath.path"), "hostPath", path);
-    if (is_local && !is_somewhere) {
+    if (is_local && !has_affinity) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "nodeAffinity",
                    "Required value: Local volume requires node affinity");
-    } else if ((is_local || yyjson_obj_get(spec, "hostPath") != NULL) && is_somewhere &&
+    } else if ((is_local || yyjson_obj_get(spec, "hostPath") != NULL) && has_affinity &&
                tt_volume_node(spec).len == 0) {
         rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "nodeAffinity",
                    "Unsupported value: must select exactly one node: one term with one expression, kubernetes.io/hostname In [NODE]");
     }
 }
 
-static void volume_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_volume_spec(struct rule_check *ctx, yyjson_mut_val *val,
                               const struct tt_field_path *path)
 {
     static const char *const sources[] = {"hostPath", "nfs", "local", "csi"};
@@ -100,12 +100,12 @@ static void volume_spec_check(struct rule_check *ctx, yyjson_mut_val *val,
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, "capacity", "Required value");
     }
     require_modes(ctx, val, path);
-    check_place(ctx, val, path);
+    check_location(ctx, val, path);
 }
 
-const struct tt_rule kinds_rules_storage[] = {
-    {"claimSpec", NULL, claim_spec_check, NULL},
-    {"claim", NULL, claim_check, claim_check_update},
-    {"volumeSpec", NULL, volume_spec_check, NULL},
+const struct tt_rule kinds_validate_storage[] = {
+    {"claimSpec", NULL, validate_claim_spec, NULL},
+    {"claim", NULL, validate_claim, validate_claim_update},
+    {"volumeSpec", NULL, validate_volume_spec, NULL},
     {.name = NULL},
 };

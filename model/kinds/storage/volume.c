@@ -19,7 +19,7 @@ struct tt_str tt_volume_node(yyjson_val *spec)
     return is_name && yyjson_is_str(value) ? tt_json_str_of(value) : TT_STR("");
 }
 
-bool tt_volume_is_made(yyjson_val *spec, struct tt_str name)
+bool tt_volume_is_provisioned(yyjson_val *spec, struct tt_str name)
 {
     struct tt_str path = tt_json_get_str(spec, "local.path");
     return tt_str_starts(path, TT_STR(TT_VOLUME_DIRECTORY)) && name.len > 0 && name.ptr[0] != '.' &&
@@ -27,7 +27,7 @@ bool tt_volume_is_made(yyjson_val *spec, struct tt_str name)
            tt_str_eq(tt_str_skip(path, sizeof TT_VOLUME_DIRECTORY - 1), name);
 }
 
-bool tt_volume_is_over(yyjson_val *root)
+bool tt_volume_is_reclaimable(yyjson_val *root)
 {
     return tt_json_get(root, "metadata.deletionTimestamp") != NULL &&
            tt_str_eq_c(tt_json_get_str(root, "status.phase"), "Released") &&

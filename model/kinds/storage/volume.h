@@ -15,10 +15,10 @@
 #define TT_CLAIM_FINALIZER  "kubernetes.io/pvc-protection"
 #define TT_VOLUME_FINALIZER "kubernetes.io/pv-protection"
 /* Claim annotation: the node that has, or will provision, the volume. */
-#define TT_VOLUME_NODE_MARK "volume.kubernetes.io/selected-node"
+#define TT_VOLUME_SELECTED_NODE "volume.kubernetes.io/selected-node"
 /* Values of status.reason that the node reports for a volume's directory. Creation is recorded so
  * that a directory that goes missing is not silently replaced with an empty one. */
-#define TT_VOLUME_MADE    "DirectoryMade"
+#define TT_VOLUME_CREATED    "DirectoryMade"
 #define TT_VOLUME_REMOVED "DirectoryRemoved"
 
 /* Returns the node that spec.nodeAffinity selects, or "" if there is no affinity or it has an
@@ -26,9 +26,9 @@
 struct tt_str tt_volume_node(yyjson_val *spec);
 /* Reports whether tutti creates and removes the volume's directory: spec.local.path is volumes/NAME
  * with the volume's own name. */
-bool tt_volume_is_made(yyjson_val *spec, struct tt_str name);
+bool tt_volume_is_provisioned(yyjson_val *spec, struct tt_str name);
 /* Reports whether the node may remove the directory: the volume is Released, is being deleted, and
  * has the reclaim policy Delete. */
-bool tt_volume_is_over(yyjson_val *root);
+bool tt_volume_is_reclaimable(yyjson_val *root);
 
 #endif

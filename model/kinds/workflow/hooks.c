@@ -30,11 +30,11 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("workflow.tutti.dev", "Task", "tasks"), .readiness.has_no_condition = true},
 };
 
-static const struct tt_rule *const rules[] = {kinds_rules_workflow, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_workflow, NULL};
 
 const struct tt_area kinds_area_workflow = {
     .kinds = kinds,
     .kind_count = sizeof kinds / sizeof kinds[0],
-    .rules = rules,
+    .validators = validators,
     .cells = kinds_cells_workflow,
 };

@@ -6,32 +6,32 @@
 
 enum { DESTINATION_MAX = 256 /* bytes; same limit as Step Functions */ };
 
-static void state_machine_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_state_machine(struct rule_check *ctx, yyjson_mut_val *val,
                                 const struct tt_field_path *path)
 {
-    struct tt_asl_faults faults = {.arena = ctx->arena};
+    struct tt_asl_diagnostics diagnostics = {.arena = ctx->arena};
     TT_AUTO(tt_asl_machine) machine = NULL;
     struct tt_str definition = tt_json_mut_get_str(val, "definition");
     if (definition.len == 0) {
         return; /* the schema reports the missing field */
     }
     /* An unchanged definition must not block updates to the rest of the object. */
-    bool is_kept = tt_str_eq(definition, tt_json_mut_get_str(ctx->old, "spec.definition"));
-    int r = is_kept ? tt_asl_machine_kept(definition, &faults, &machine, NULL)
-                    : tt_asl_machine_new(definition, &faults, &machine, NULL);
+    bool is_unchanged = tt_str_eq(definition, tt_json_mut_get_str(ctx->old, "spec.definition"));
+    int r = is_unchanged ? tt_asl_machine_load(definition, &diagnostics, &machine, NULL)
+                    : tt_asl_machine_new(definition, &diagnostics, &machine, NULL);
     if (r == TT_OK) {
         return;
     }
-    for (size_t i = 0; i < faults.count; i++) {
-        const struct tt_asl_fault *fault = &faults.items[i];
+    for (size_t i = 0; i < diagnostics.count; i++) {
+        const struct tt_asl_diagnostic *diagnostic = &diagnostics.items[i];
         rule_cause(ctx, TT_ISSUE_INVALID, path, "definition", "Invalid value: line %zu, %.*s: %.*s",
-                   fault->line, TT_STR_ARG(fault->place), TT_STR_ARG(fault->message));
+                   diagnostic->line, TT_STR_ARG(diagnostic->path), TT_STR_ARG(diagnostic->message));
     }
 }
 
 /* Limits the logging configuration, which is copied into every execution, and its destination,
  * which appears in every log line. */
-static void logging_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_logging(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
     yyjson_mut_val *destinations = tt_json_member(val, TT_STR("destinations"));
@@ -44,8 +44,8 @@ static void logging_check(struct rule_check *ctx, yyjson_mut_val *val,
     }
 }
 
-const struct tt_rule kinds_rules_workflow[] = {
-    {"logging", NULL, logging_check, NULL},
-    {"stateMachine", NULL, state_machine_check, NULL},
+const struct tt_rule kinds_validate_workflow[] = {
+    {"logging", NULL, validate_logging, NULL},
+    {"stateMachine", NULL, validate_state_machine, NULL},
     {.name = NULL},
 };

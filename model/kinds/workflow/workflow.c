@@ -8,7 +8,7 @@
 
 #include <openssl/evp.h>
 
-enum { ALIAS_SIZE_MAX = 80, NAME_SIZE_MAX = 63, KEPT_SIZE = 40, DIGEST_SHOWN = 6 };
+enum { ALIAS_SIZE_MAX = 80, NAME_SIZE_MAX = 63, PREFIX_SIZE = 40, DIGEST_BYTES = 6 };
 
 struct tt_str tt_workflow_title(yyjson_val *object)
 {
@@ -75,19 +75,19 @@ static bool is_label_char(char c)
 
 static bool is_label(struct tt_str text)
 {
-    bool is_good = text.len > 0 && text.len <= NAME_SIZE_MAX && is_label_char(text.ptr[0]) &&
+    bool is_valid = text.len > 0 && text.len <= NAME_SIZE_MAX && is_label_char(text.ptr[0]) &&
                    is_label_char(text.ptr[text.len - 1]);
-    for (size_t i = 0; is_good && i < text.len; i++) {
-        is_good = is_label_char(text.ptr[i]) || text.ptr[i] == '-';
+    for (size_t i = 0; is_valid && i < text.len; i++) {
+        is_valid = is_label_char(text.ptr[i]) || text.ptr[i] == '-';
     }
-    return is_good;
+    return is_valid;
 }
 
 struct tt_str tt_workflow_object_name(struct tt_arena *arena, struct tt_str title,
                                       struct tt_str salt)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
-    char hex[DIGEST_SHOWN * 2 + 1], head[KEPT_SIZE + 1];
+    char hex[DIGEST_BYTES * 2 + 1], head[PREFIX_SIZE + 1];
     unsigned size = 0;
     if (salt.len == 0 && is_label(title)) {
         return title;
@@ -97,9 +97,9 @@ struct tt_str tt_workflow_object_name(struct tt_arena *arena, struct tt_str titl
     if (ok != 1) {
         return TT_STR("");
     }
-    (void)tt_hex_encode(digest, DIGEST_SHOWN, hex);
+    (void)tt_hex_encode(digest, DIGEST_BYTES, hex);
     size_t used = 0;
-    for (size_t i = 0; i < title.len && used < KEPT_SIZE; i++) {
+    for (size_t i = 0; i < title.len && used < PREFIX_SIZE; i++) {
         char c = title.ptr[i];
         c = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
         if (is_label_char(c) || used > 0) { /* must start with a letter or digit */
@@ -111,33 +111,33 @@ struct tt_str tt_workflow_object_name(struct tt_arena *arena, struct tt_str titl
     return tt_str_c(text != NULL ? text : "");
 }
 
-struct tt_workflow_choice tt_workflow_choice(struct tt_str text)
+struct tt_workflow_target tt_workflow_target(struct tt_str text)
 {
-    struct tt_workflow_choice choice = {.title = text, .alias = TT_STR("")};
+    struct tt_workflow_target target = {.title = text, .alias = TT_STR("")};
     ptrdiff_t colon = tt_str_find(text, ':');
     uint64_t number = 0;
     if (colon < 0 || (size_t)colon + 1 == text.len) {
-        return choice; /* StateMachine names contain no colon */
+        return target; /* StateMachine names contain no colon */
     }
     struct tt_str rest = tt_str_skip(text, (size_t)colon + 1);
-    choice.title = tt_str_head(text, (size_t)colon);
+    target.title = tt_str_head(text, (size_t)colon);
     if (tt_str_to_u64(rest, &number) && number > 0 && number <= INT64_MAX) {
-        choice.version = (int64_t)number;
+        target.version = (int64_t)number;
     } else {
-        choice.alias = rest;
+        target.alias = rest;
     }
-    return choice;
+    return target;
 }
 
 bool tt_workflow_is_alias(struct tt_str text)
 {
-    bool is_good = text.len > 0 && text.len <= ALIAS_SIZE_MAX, has_more = false;
-    for (size_t i = 0; is_good && i < text.len; i++) {
+    bool is_valid = text.len > 0 && text.len <= ALIAS_SIZE_MAX, has_non_digit = false;
+    for (size_t i = 0; is_valid && i < text.len; i++) {
         unsigned char c = (unsigned char)text.ptr[i];
-        has_more = has_more || c < '0' || c > '9'; /* an all-digit name is a version */
-        is_good = (c < 0x80 && isalnum(c)) || c == '-' || c == '_' || c == '.';
+        has_non_digit = has_non_digit || c < '0' || c > '9'; /* an all-digit name is a version */
+        is_valid = (c < 0x80 && isalnum(c)) || c == '-' || c == '_' || c == '.';
     }
-    return is_good && has_more;
+    return is_valid && has_non_digit;
 }
 
 struct tt_str tt_workflow_version_name(struct tt_arena *arena, struct tt_str machine,
@@ -179,15 +179,15 @@ struct tt_object_ref tt_workflow_machine(struct tt_arena *arena, struct tt_str n
 }
 
 /* Quotes inside other values are escaped, so the uid can match only in an owner reference. */
-bool tt_workflow_is_of(struct tt_str stored, struct tt_str machine)
+bool tt_workflow_is_owned_by(struct tt_str stored, struct tt_str machine)
 {
-    char mark[100];
+    char needle[100];
     struct tt_str uid = tt_json_find_str(machine, TT_STR("metadata"), TT_STR("uid"));
-    (void)snprintf(mark, sizeof mark, "\"uid\":\"%.*s\"", TT_STR_ARG(tt_str_head(uid, 80)));
-    return uid.len > 0 && tt_str_find_str(stored, tt_str_c(mark)) >= 0;
+    (void)snprintf(needle, sizeof needle, "\"uid\":\"%.*s\"", TT_STR_ARG(tt_str_head(uid, 80)));
+    return uid.len > 0 && tt_str_find_str(stored, tt_str_c(needle)) >= 0;
 }
 
-uint64_t tt_workflow_since(yyjson_val *machine, uint64_t revision)
+uint64_t tt_workflow_spec_revision(yyjson_val *machine, uint64_t revision)
 {
     int64_t since = tt_json_get_i64(machine, "status.specRevision", 0);
     bool is_same = since > 0 && tt_json_get_i64(machine, "status.specGeneration", 0) ==

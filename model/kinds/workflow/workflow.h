@@ -40,12 +40,12 @@ struct tt_str tt_workflow_execution_name(struct tt_str title);
 
 /* A state machine with an optional qualifier, as it follows "stateMachine:" in an ARN: "Orders",
  * "Orders:3" or "Orders:prod". */
-struct tt_workflow_choice {
+struct tt_workflow_target {
     struct tt_str title; /* of the StateMachine */
     int64_t version;     /* 0: no version */
     struct tt_str alias; /* "": no alias */
 };
-struct tt_workflow_choice tt_workflow_choice(struct tt_str text);
+struct tt_workflow_target tt_workflow_target(struct tt_str text);
 /* Reports whether text is a valid alias name. */
 bool tt_workflow_is_alias(struct tt_str text);
 /* Return the object name of a version or an alias, given the object name of its StateMachine. */
@@ -64,9 +64,9 @@ struct tt_object_ref tt_workflow_machine(struct tt_arena *arena, struct tt_str n
                                          struct tt_str machine, int64_t version);
 /* Reports whether a version or alias belongs to this StateMachine, and not to an earlier one with
  * the same name. Both arguments are stored JSON. */
-bool tt_workflow_is_of(struct tt_str stored, struct tt_str machine);
+bool tt_workflow_is_owned_by(struct tt_str stored, struct tt_str machine);
 /* Returns the revision at which the StateMachine's current spec was written. revision is the
  * StateMachine's current revision. */
-uint64_t tt_workflow_since(yyjson_val *machine, uint64_t revision);
+uint64_t tt_workflow_spec_revision(yyjson_val *machine, uint64_t revision);
 
 #endif

@@ -7,11 +7,11 @@
 
 static yyjson_val *template_of(yyjson_val *root)
 {
-    static const char *const places[] = {"spec.template", "template",
+    static const char *const paths[] = {"spec.template", "template",
                                          "spec.jobTemplate.spec.template"};
     yyjson_val *found = NULL;
-    for (size_t i = 0; found == NULL && i < sizeof places / sizeof places[0]; i++) {
-        found = tt_json_get(root, places[i]);
+    for (size_t i = 0; found == NULL && i < sizeof paths / sizeof paths[0]; i++) {
+        found = tt_json_get(root, paths[i]);
     }
     return found;
 }
@@ -86,18 +86,18 @@ static void job_status(struct cell *cell)
     while (i < 4 && !tt_condition_is_true(cell->root, words[i])) {
         i++;
     }
-    bool is_ending = i >= 2 && tt_json_get(cell->root, "metadata.deletionTimestamp") != NULL;
-    tt_buf_c(cell->buf, is_ending ? "Terminating" : i < 4 ? words[i] : "Running");
+    bool is_deleting = i >= 2 && tt_json_get(cell->root, "metadata.deletionTimestamp") != NULL;
+    tt_buf_c(cell->buf, is_deleting ? "Terminating" : i < 4 ? words[i] : "Running");
 }
 
 static void job_completions(struct cell *cell)
 {
-    long long good = (long long)tt_json_get_i64(cell->root, "status.succeeded", 0);
-    int64_t wanted = tt_json_get_i64(cell->root, "spec.completions", -1);
-    int64_t at_a_time = tt_json_get_i64(cell->root, "spec.parallelism", 0);
-    tt_buf_printf(cell->buf, "%lld/%lld", good, (long long)(wanted >= 0 ? wanted : 1));
-    if (wanted < 0 && at_a_time > 1) {
-        tt_buf_printf(cell->buf, " of %lld", (long long)at_a_time);
+    long long succeeded = (long long)tt_json_get_i64(cell->root, "status.succeeded", 0);
+    int64_t desired = tt_json_get_i64(cell->root, "spec.completions", -1);
+    int64_t parallelism = tt_json_get_i64(cell->root, "spec.parallelism", 0);
+    tt_buf_printf(cell->buf, "%lld/%lld", succeeded, (long long)(desired >= 0 ? desired : 1));
+    if (desired < 0 && parallelism > 1) {
+        tt_buf_printf(cell->buf, " of %lld", (long long)parallelism);
     }
 }
 
@@ -116,8 +116,8 @@ static void job_duration(struct cell *cell)
 
 static void cron_suspend(struct cell *cell)
 {
-    bool rests = yyjson_is_true(tt_json_get(cell->root, "spec.suspend"));
-    tt_buf_c(cell->buf, rests ? "True" : "False");
+    bool is_suspended = yyjson_is_true(tt_json_get(cell->root, "spec.suspend"));
+    tt_buf_c(cell->buf, is_suspended ? "True" : "False");
 }
 
 static void cron_active(struct cell *cell)
@@ -155,12 +155,12 @@ static void amount(struct cell *cell, const char *path)
     }
 }
 
-static void budget_least(struct cell *cell)
+static void budget_min_available(struct cell *cell)
 {
     amount(cell, "spec.minAvailable");
 }
 
-static void budget_most(struct cell *cell)
+static void budget_max_unavailable(struct cell *cell)
 {
     amount(cell, "spec.maxUnavailable");
 }
@@ -178,7 +178,7 @@ const struct cell_rendering kinds_cells_workloads[] = {
     {"#cronActive", cron_active},
     {"#cronLast", cron_last},
     {"#templateNodes", template_nodes},
-    {"#budgetLeast", budget_least},
-    {"#budgetMost", budget_most},
+    {"#budgetLeast", budget_min_available},
+    {"#budgetMost", budget_max_unavailable},
     {.name = NULL},
 };

@@ -1,24 +1,24 @@
 /* The hooks of the workloads kinds; see model/kinds/area.h. */
 #include "model/kinds/workloads/hooks.h"
 
-#define NO_CHOICE  "has no effect: a DaemonSet runs a pod on every eligible node, regardless of other pods"
+#define NO_SPREAD  "has no effect: a DaemonSet runs a pod on every eligible node, regardless of other pods"
 #define NO_SCALING "not supported yet: no metrics are collected and replicas are not scaled"
 
 static const struct tt_field_warning daemon_set_warnings[] = {
-    {"spec.template.spec.affinity.podAffinity", NULL, NO_CHOICE},
-    {"spec.template.spec.affinity.podAntiAffinity", NULL, NO_CHOICE},
-    {"spec.template.spec.topologySpreadConstraints", NULL, NO_CHOICE},
+    {"spec.template.spec.affinity.podAffinity", NULL, NO_SPREAD},
+    {"spec.template.spec.affinity.podAntiAffinity", NULL, NO_SPREAD},
+    {"spec.template.spec.topologySpreadConstraints", NULL, NO_SPREAD},
     {.path = NULL},
 };
 
 static const struct tt_field_warning stateful_set_warnings[] = {
-    {"spec.volumeClaimTemplates.spec.accessModes", "ReadWriteOncePod", TT_WARN_NO_SINGLE},
+    {"spec.volumeClaimTemplates.spec.accessModes", "ReadWriteOncePod", TT_WARN_NO_RWOP},
     {"spec.volumeClaimTemplates.spec.dataSource", NULL, TT_WARN_NO_EFFECT},
     {"spec.volumeClaimTemplates.spec.dataSourceRef", NULL, TT_WARN_NO_EFFECT},
     {"spec.volumeClaimTemplates.spec.volumeAttributesClassName", NULL, TT_WARN_NO_EFFECT},
     {"spec.volumeClaimTemplates.spec.volumeMode", "Block", TT_WARN_NO_START},
     {"spec.volumeClaimTemplates.spec.resources.limits", NULL, TT_WARN_NO_LIMIT},
-    {"spec.volumeClaimTemplates.spec.resources.requests.storage", NULL, TT_WARN_NO_BOUND},
+    {"spec.volumeClaimTemplates.spec.resources.requests.storage", NULL, TT_WARN_NO_QUOTA},
     {.path = NULL},
 };
 
@@ -40,11 +40,11 @@ static const struct tt_kind_hooks kinds[] = {
      .readiness.is_ready = kinds_statefulset_is_ready, .warnings = stateful_set_warnings},
 };
 
-static const struct tt_rule *const rules[] = {kinds_rules_workload, kinds_rules_batch, NULL};
+static const struct tt_rule *const validators[] = {kinds_validate_workload, kinds_validate_batch, NULL};
 
 const struct tt_area kinds_area_workloads = {
     .kinds = kinds,
     .kind_count = sizeof kinds / sizeof kinds[0],
-    .rules = rules,
+    .validators = validators,
     .cells = kinds_cells_workloads,
 };

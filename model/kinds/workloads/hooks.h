@@ -8,10 +8,10 @@
 
 #include "model/kinds/area.h"
 
-extern const struct tt_rule kinds_rules_workload[];
-extern const struct tt_rule kinds_rules_batch[];
+extern const struct tt_rule kinds_validate_workload[];
+extern const struct tt_rule kinds_validate_batch[];
 extern const struct cell_rendering kinds_cells_workloads[];
-extern const struct tt_home kinds_autoscaler_v1;
+extern const struct tt_storage_alias kinds_autoscaler_v1;
 
 /* The hooks of struct tt_readiness. */
 bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_SIZE]);

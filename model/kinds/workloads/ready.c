@@ -7,28 +7,28 @@
 
 /* Sets missing to a message such as "1 of 3 pods are ready" if actual < desired, unless missing is
  * already set. */
-static void count(char missing[TT_MISSING_SIZE], int64_t there, int64_t wanted, const char *what)
+static void report_shortfall(char missing[TT_MISSING_SIZE], int64_t actual, int64_t desired, const char *what)
 {
-    if (missing[0] == '\0' && there < wanted) {
-        (void)snprintf(missing, TT_MISSING_SIZE, "%lld of %lld pods are %s", (long long)there,
-                       (long long)wanted, what);
+    if (missing[0] == '\0' && actual < desired) {
+        (void)snprintf(missing, TT_MISSING_SIZE, "%lld of %lld pods are %s", (long long)actual,
+                       (long long)desired, what);
     }
 }
 
 bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_SIZE])
 {
-    int64_t wanted = tt_json_get_i64(deployment, "spec.replicas", 1);
+    int64_t desired = tt_json_get_i64(deployment, "spec.replicas", 1);
     int64_t updated = tt_json_get_i64(deployment, "status.updatedReplicas", 0);
     int64_t present = tt_json_get_i64(deployment, "status.replicas", 0);
     if (!ready_is_observed(deployment, missing)) {
         return false;
     }
-    count(missing, updated, wanted, "up to date");
+    report_shortfall(missing, updated, desired, "up to date");
     if (missing[0] == '\0' && present > updated) {
         (void)snprintf(missing, TT_MISSING_SIZE, "%lld old pods are pending termination",
                        (long long)(present - updated));
     }
-    count(missing, tt_json_get_i64(deployment, "status.availableReplicas", 0), updated,
+    report_shortfall(missing, tt_json_get_i64(deployment, "status.availableReplicas", 0), updated,
           "available");
     return missing[0] == '\0';
 }
@@ -36,7 +36,7 @@ bool kinds_deployment_is_ready(yyjson_val *deployment, char missing[TT_MISSING_S
 bool kinds_replicaset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 {
     if (ready_is_observed(set, missing)) {
-        count(missing, tt_json_get_i64(set, "status.readyReplicas", 0),
+        report_shortfall(missing, tt_json_get_i64(set, "status.readyReplicas", 0),
               tt_json_get_i64(set, "spec.replicas", 1), "ready");
     }
     return missing[0] == '\0';
@@ -51,10 +51,10 @@ static bool is_rolling(yyjson_val *set)
 
 bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 {
-    int64_t wanted = tt_json_get_i64(set, "spec.replicas", 1);
-    int64_t kept = tt_json_get_i64(set, "spec.updateStrategy.rollingUpdate.partition", 0);
+    int64_t desired = tt_json_get_i64(set, "spec.replicas", 1);
+    int64_t partition = tt_json_get_i64(set, "spec.updateStrategy.rollingUpdate.partition", 0);
     if (ready_is_observed(set, missing) && is_rolling(set)) {
-        count(missing, tt_json_get_i64(set, "status.updatedReplicas", 0), wanted - kept,
+        report_shortfall(missing, tt_json_get_i64(set, "status.updatedReplicas", 0), desired - partition,
               "up to date");
     }
     return missing[0] == '\0' && kinds_replicaset_is_ready(set, missing);
@@ -62,11 +62,11 @@ bool kinds_statefulset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 
 bool kinds_daemonset_is_ready(yyjson_val *set, char missing[TT_MISSING_SIZE])
 {
-    int64_t wanted = tt_json_get_i64(set, "status.desiredNumberScheduled", 0);
+    int64_t desired = tt_json_get_i64(set, "status.desiredNumberScheduled", 0);
     if (ready_is_observed(set, missing)) {
-        count(missing, tt_json_get_i64(set, "status.updatedNumberScheduled", 0),
-              is_rolling(set) ? wanted : 0, "up to date");
-        count(missing, tt_json_get_i64(set, "status.numberAvailable", 0), wanted, "available");
+        report_shortfall(missing, tt_json_get_i64(set, "status.updatedNumberScheduled", 0),
+              is_rolling(set) ? desired : 0, "up to date");
+        report_shortfall(missing, tt_json_get_i64(set, "status.numberAvailable", 0), desired, "available");
     }
     return missing[0] == '\0';
 }

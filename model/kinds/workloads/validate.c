@@ -37,18 +37,18 @@ void rule_selects_template(struct rule_check *ctx, yyjson_mut_val *spec,
     }
     if (tt_label_selector_from(ctx->arena, selector, &parsed, &err) < 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "selector", "Invalid value: %s: %s",
-                   rule_show(ctx, selector), tt_err_cause(&err));
+                   rule_format_value(ctx, selector), tt_err_cause(&err));
     } else if (tt_label_selector_empty(parsed)) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "selector",
                    "Invalid value: {}: an empty selector would match every pod");
     } else if (!tt_label_selector_match(parsed, labels)) {
         rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "labels",
                    "Invalid value: %s: `selector` does not match template `labels`",
-                   labels != NULL ? rule_show(ctx, labels) : "null");
+                   labels != NULL ? rule_format_value(ctx, labels) : "null");
     }
 }
 
-static void workload_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_workload(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     rule_selects_template(ctx, val, path);
@@ -56,7 +56,7 @@ static void workload_check(struct rule_check *ctx, yyjson_mut_val *val,
 }
 
 /* Defaults a ReplicationController's selector and its own labels to the labels of its template. */
-static bool replication_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_replication(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
     yyjson_mut_val *metadata = yyjson_mut_obj_get(val, "metadata");
@@ -70,7 +70,7 @@ static bool replication_fill(struct rule_default *ctx, yyjson_mut_val *val)
             tt_json_put(ctx->doc, metadata, TT_STR("labels"), tt_json_copy(ctx->doc, labels)));
 }
 
-static void replication_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_replication(struct rule_check *ctx, yyjson_mut_val *val,
                               const struct tt_field_path *path)
 {
     struct tt_field_path at = {.parent = path, .name = TT_STR("spec")};
@@ -91,14 +91,14 @@ static void replication_check(struct rule_check *ctx, yyjson_mut_val *val,
         if (!tt_json_equal(item, tt_json_member(labels, tt_json_mut_str_of(key)))) {
             rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "labels",
                        "Invalid value: %s: `selector` does not match template `labels`",
-                       labels != NULL ? rule_show(ctx, labels) : "null");
+                       labels != NULL ? rule_format_value(ctx, labels) : "null");
             break;
         }
     }
     check_restart(ctx, spec, &at);
 }
 
-static void deployment_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_deployment(struct rule_check *ctx, yyjson_mut_val *val,
                              const struct tt_field_path *path)
 {
     int64_t deadline = tt_json_mut_get_i64(val, "progressDeadlineSeconds", INT32_MAX);
@@ -117,7 +117,7 @@ static bool is_rolling(yyjson_mut_val *strategy)
 
 /* Adds an empty rollingUpdate to a RollingUpdate strategy, so that its fields get their
  * defaults. */
-static bool strategy_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_strategy(struct rule_default *ctx, yyjson_mut_val *val)
 {
     return !is_rolling(val) || yyjson_mut_obj_get(val, "rollingUpdate") != NULL ||
            tt_json_put(ctx->doc, val, TT_STR("rollingUpdate"), yyjson_mut_obj(ctx->doc));
@@ -135,7 +135,7 @@ static int64_t amount(yyjson_mut_val *val)
     return tt_json_mut_to_i64(val, &value) ? value : -1;
 }
 
-static void strategy_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_strategy(struct rule_check *ctx, yyjson_mut_val *val,
                            const struct tt_field_path *path)
 {
     static const char *const names[] = {"maxSurge", "maxUnavailable"};
@@ -155,7 +155,7 @@ static void strategy_check(struct rule_check *ctx, yyjson_mut_val *val,
                        "Invalid value: %s: a valid percent string must be a numeric string "
                        "followed by an ending '%%' (e.g. '1%%',  or '93%%'), and a number must not "
                        "be negative",
-                       rule_show(ctx, value));
+                       rule_format_value(ctx, value));
         }
     }
     if (rolling != NULL && amounts[0] == 0 && amounts[1] == 0) {
@@ -165,39 +165,39 @@ static void strategy_check(struct rule_check *ctx, yyjson_mut_val *val,
     if (amounts[1] > 100 && yyjson_mut_is_str(yyjson_mut_obj_get(rolling, names[1]))) {
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "maxUnavailable",
                    "Invalid value: %s: must not be greater than 100%%",
-                   rule_show(ctx, yyjson_mut_obj_get(rolling, names[1])));
+                   rule_format_value(ctx, yyjson_mut_obj_get(rolling, names[1])));
     }
 }
 
 /* Requires exactly one of maxSurge and maxUnavailable to be non-zero. DaemonSets stored before this
  * check may violate it, and their other fields can still be updated. */
-static void daemon_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_daemon_strategy(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     struct tt_field_path here = {.parent = path, .name = TT_STR("rollingUpdate")};
     yyjson_mut_val *rolling = yyjson_mut_obj_get(val, "rollingUpdate");
     yyjson_mut_val *surge = yyjson_mut_obj_get(rolling, "maxSurge");
-    int64_t missing = amount(yyjson_mut_obj_get(rolling, "maxUnavailable"));
-    int64_t more = surge != NULL ? amount(surge) : 0;
+    int64_t max_unavailable = amount(yyjson_mut_obj_get(rolling, "maxUnavailable"));
+    int64_t max_surge = surge != NULL ? amount(surge) : 0;
     bool is_stored =
         ctx->old != NULL && tt_json_equal(val, tt_json_mut_get(ctx->old, "spec.updateStrategy"));
     if (rolling == NULL || !is_rolling(val) || is_stored) {
         return;
     }
-    if (more < 0 || missing < 0) {
-        rule_cause(ctx, TT_ISSUE_INVALID, &here, more < 0 ? "maxSurge" : "maxUnavailable",
+    if (max_surge < 0 || max_unavailable < 0) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &here, max_surge < 0 ? "maxSurge" : "maxUnavailable",
                    "Invalid value: must be a non-negative number or percentage");
-    } else if (more > 0 && missing > 0) {
+    } else if (max_surge > 0 && max_unavailable > 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "maxSurge",
                    "Invalid value: %s: may not be set when maxUnavailable is non-zero",
-                   rule_show(ctx, surge));
-    } else if (more == 0 && missing == 0) {
+                   rule_format_value(ctx, surge));
+    } else if (max_surge == 0 && max_unavailable == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, &here, "maxUnavailable",
                    "Required value: cannot be 0 when maxSurge is 0");
     }
 }
 
-static void budget_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_budget(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
     static const char *const names[] = {"minAvailable", "maxUnavailable"};
@@ -210,12 +210,12 @@ static void budget_check(struct rule_check *ctx, yyjson_mut_val *val,
         if (value != NULL && amount(value) < 0) {
             rule_cause(ctx, TT_ISSUE_INVALID, path, names[i],
                        "Invalid value: %s: must be a non-negative number or percentage",
-                       rule_show(ctx, value));
+                       rule_format_value(ctx, value));
         }
     }
 }
 
-static void selector_requirement_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_requirement(struct rule_check *ctx, yyjson_mut_val *val,
                                        const struct tt_field_path *path)
 {
     struct tt_str op = tt_json_mut_get_str(val, "operator");
@@ -230,14 +230,14 @@ static void selector_requirement_check(struct rule_check *ctx, yyjson_mut_val *v
     }
 }
 
-const struct tt_rule kinds_rules_workload[] = {
-    {"workload", NULL, workload_check, NULL},
-    {"replicationController", replication_fill, replication_check, NULL},
-    {"deployment", NULL, deployment_check, NULL},
-    {"strategy", strategy_fill, strategy_check, NULL},
-    {"rolling", strategy_fill, NULL, NULL},
-    {"daemonRolling", NULL, daemon_check, NULL},
-    {"disruptionBudget", NULL, budget_check, NULL},
-    {"selectorRequirement", NULL, selector_requirement_check, NULL},
+const struct tt_rule kinds_validate_workload[] = {
+    {"workload", NULL, validate_workload, NULL},
+    {"replicationController", default_replication, validate_replication, NULL},
+    {"deployment", NULL, validate_deployment, NULL},
+    {"strategy", default_strategy, validate_strategy, NULL},
+    {"rolling", default_strategy, NULL, NULL},
+    {"daemonRolling", NULL, validate_daemon_strategy, NULL},
+    {"disruptionBudget", NULL, validate_budget, NULL},
+    {"selectorRequirement", NULL, validate_requirement, NULL},
     {.name = NULL},
 };

@@ -12,7 +12,7 @@ static bool put_default(struct rule_default *ctx, yyjson_mut_val *spec, const ch
            tt_json_put(ctx->doc, spec, tt_str_c(name), value);
 }
 
-static bool job_fill(struct rule_default *ctx, yyjson_mut_val *val)
+static bool default_job(struct rule_default *ctx, yyjson_mut_val *val)
 {
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
     yyjson_mut_val *metadata = yyjson_mut_obj_get(val, "metadata");
@@ -51,7 +51,7 @@ static void check_restart(struct rule_check *ctx, yyjson_mut_val *spec,
 static void check_indexed(struct rule_check *ctx, yyjson_mut_val *spec,
                           const struct tt_field_path *path)
 {
-    static const char *const of_indexed[] = {"backoffLimitPerIndex", "maxFailedIndexes",
+    static const char *const indexed_only[] = {"backoffLimitPerIndex", "maxFailedIndexes",
                                              "successPolicy"};
     bool is_indexed = tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed");
     int64_t completions = tt_json_mut_get_i64(spec, "completions", -1);
@@ -65,9 +65,9 @@ static void check_indexed(struct rule_check *ctx, yyjson_mut_val *spec,
                    "Indexed",
                    (long long)completions, (int)INDEXES_MAX);
     }
-    for (size_t i = 0; !is_indexed && i < sizeof of_indexed / sizeof of_indexed[0]; i++) {
-        if (yyjson_mut_obj_get(spec, of_indexed[i]) != NULL) {
-            rule_cause(ctx, TT_ISSUE_INVALID, path, of_indexed[i],
+    for (size_t i = 0; !is_indexed && i < sizeof indexed_only / sizeof indexed_only[0]; i++) {
+        if (yyjson_mut_obj_get(spec, indexed_only[i]) != NULL) {
+            rule_cause(ctx, TT_ISSUE_INVALID, path, indexed_only[i],
                        "Invalid value: requires indexed completion mode");
         }
     }
@@ -85,7 +85,7 @@ static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
     rule_selects_template(ctx, spec, path);
 }
 
-static void job_check(struct rule_check *ctx, yyjson_mut_val *val, const struct tt_field_path *path)
+static void validate_job(struct rule_check *ctx, yyjson_mut_val *val, const struct tt_field_path *path)
 {
     struct tt_field_path here = {.parent = path, .name = TT_STR("spec")};
     yyjson_mut_val *spec = yyjson_mut_obj_get(val, "spec");
@@ -109,27 +109,27 @@ static bool is_elastic(yyjson_mut_val *spec)
                          yyjson_mut_obj_get(spec, "parallelism"));
 }
 
-static void job_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+static void validate_job_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     static const char *const fixed[] = {"completions",          "selector",         "template",
                                         "completionMode",       "podFailurePolicy", "successPolicy",
                                         "backoffLimitPerIndex", "managedBy"};
     struct tt_field_path here = {.name = TT_STR("spec")};
-    yyjson_mut_val *is = yyjson_mut_obj_get(val, "spec");
-    yyjson_mut_val *was = yyjson_mut_obj_get(old, "spec");
-    bool never_ran = yyjson_mut_is_true(yyjson_mut_obj_get(was, "suspend")) &&
+    yyjson_mut_val *spec_now = yyjson_mut_obj_get(val, "spec");
+    yyjson_mut_val *spec_old = yyjson_mut_obj_get(old, "spec");
+    bool never_ran = yyjson_mut_is_true(yyjson_mut_obj_get(spec_old, "suspend")) &&
                      tt_json_mut_get(old, "status.startTime") == NULL;
-    for (size_t i = is_elastic(is) && is_elastic(was) ? 1 : 0; i < sizeof fixed / sizeof fixed[0];
+    for (size_t i = is_elastic(spec_now) && is_elastic(spec_old) ? 1 : 0; i < sizeof fixed / sizeof fixed[0];
          i++) {
         bool may_change = never_ran && strcmp(fixed[i], "template") == 0;
         if (!may_change &&
-            !tt_json_equal(yyjson_mut_obj_get(is, fixed[i]), yyjson_mut_obj_get(was, fixed[i]))) {
+            !tt_json_equal(yyjson_mut_obj_get(spec_now, fixed[i]), yyjson_mut_obj_get(spec_old, fixed[i]))) {
             rule_cause(ctx, TT_ISSUE_INVALID, &here, fixed[i], "Invalid value: field is immutable");
         }
     }
 }
 
-static void cron_check(struct rule_check *ctx, yyjson_mut_val *val,
+static void validate_cron_job(struct rule_check *ctx, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
     struct tt_field_path template = {.parent = path, .name = TT_STR("jobTemplate")};
@@ -144,8 +144,8 @@ static void cron_check(struct rule_check *ctx, yyjson_mut_val *val,
     check_restart(ctx, tt_json_mut_get(val, "jobTemplate.spec"), &here);
 }
 
-const struct tt_rule kinds_rules_batch[] = {
-    {"job", job_fill, job_check, job_update},
-    {"cronJobSpec", NULL, cron_check, NULL},
+const struct tt_rule kinds_validate_batch[] = {
+    {"job", default_job, validate_job, validate_job_update},
+    {"cronJobSpec", NULL, validate_cron_job, NULL},
     {.name = NULL},
 };

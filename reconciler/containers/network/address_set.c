@@ -21,7 +21,7 @@ void address_set_add(struct address_set *set, struct address_pool *pool, struct 
 {
     TT_ASSERT(range.first <= range.last);
     if (pool->left == 0 || (set->count == set->size && !grow(set, pool))) {
-        pool->is_cut = true;
+        pool->is_truncated = true;
         return;
     }
     pool->left--;
@@ -36,7 +36,7 @@ static struct address_range range_of(struct tt_cidr cidr)
 void address_set_add_block(struct address_set *set, struct address_pool *pool, yyjson_val *block)
 {
     struct tt_cidr cidr;
-    struct address_set without = {.count = 0};
+    struct address_set excluded = {.count = 0};
     size_t i, n;
     yyjson_val *item;
     if (!tt_cidr_parse_network(tt_json_get_str(block, "cidr"), &cidr)) {
@@ -45,22 +45,22 @@ void address_set_add_block(struct address_set *set, struct address_pool *pool, y
     struct address_range whole = range_of(cidr);
     yyjson_arr_foreach(yyjson_obj_get(block, "except"), i, n, item)
     {
-        size_t before = without.count;
+        size_t before = excluded.count;
         if (tt_cidr_parse_network(tt_json_str_of(item), &cidr)) {
-            address_set_add(&without, pool, range_of(cidr));
+            address_set_add(&excluded, pool, range_of(cidr));
         }
-        if (without.count == before) {
+        if (excluded.count == before) {
             return; /* an exception is unknown: fail closed */
         }
     }
-    address_set_join(&without);
+    address_set_merge(&excluded);
     uint64_t next = whole.first;
-    for (i = 0; i < without.count && next <= whole.last; i++) {
-        if (without.all[i].first > next) {
+    for (i = 0; i < excluded.count && next <= whole.last; i++) {
+        if (excluded.all[i].first > next) {
             address_set_add(set, pool,
-                            (struct address_range){(uint32_t)next, without.all[i].first - 1});
+                            (struct address_range){(uint32_t)next, excluded.all[i].first - 1});
         }
-        next = (uint64_t)without.all[i].last + 1;
+        next = (uint64_t)excluded.all[i].last + 1;
     }
     if (next <= whole.last) {
         address_set_add(set, pool, (struct address_range){(uint32_t)next, whole.last});
@@ -74,7 +74,7 @@ static int by_first(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-void address_set_join(struct address_set *set)
+void address_set_merge(struct address_set *set)
 {
     size_t count = 0;
     if (set->count == 0) {

@@ -22,7 +22,7 @@ struct address_set {
 struct address_pool {
     struct tt_arena *arena; /* borrowed */
     size_t left;            /* remaining budget of ranges for all sets */
-    bool is_cut;            /* a range was dropped */
+    bool is_truncated;            /* a range was dropped */
 };
 void address_set_add(struct address_set *set, struct address_pool *pool,
                      struct address_range range);
@@ -30,6 +30,6 @@ void address_set_add(struct address_set *set, struct address_pool *pool,
  * have no IPv6 addresses. */
 void address_set_add_block(struct address_set *set, struct address_pool *pool, yyjson_val *block);
 /* Sorts the ranges and merges those that overlap or are adjacent. */
-void address_set_join(struct address_set *set);
+void address_set_merge(struct address_set *set);
 
 #endif

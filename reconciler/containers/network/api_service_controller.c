@@ -15,7 +15,7 @@
 #define API_NAME   "kubernetes"
 #define API_KEY    API_NS "/" API_NAME
 #define SLICE_NAME "kubernetes.io/service-name"
-enum { PORT = 443, LOOK_MS = 5000 };
+enum { PORT = 443, POLL_MS = 5000 };
 
 struct api_service {
     struct tt_controller base;  /* first member */
@@ -24,7 +24,7 @@ struct api_service {
 
 /* Parses a member's API address. Returns false unless it is a non-loopback IPv4 address, as
  * endpoints require. */
-static bool reach(const struct tt_member *member, char host[TT_ADDRESS_SIZE], uint16_t *ret_port)
+static bool parse_api_address(const struct tt_member *member, char host[TT_ADDRESS_SIZE], uint16_t *ret_port)
 {
     uint32_t address;
     return tt_host_port(member->api_address, host, TT_ADDRESS_SIZE, ret_port, NULL) == TT_OK &&
@@ -36,7 +36,7 @@ static uint16_t port_of(const struct tt_cluster_status *status)
     char host[TT_ADDRESS_SIZE];
     uint16_t port = 0;
     for (uint32_t i = 0; i < status->member_count; i++) {
-        if (status->members[i].id == status->self_id && !reach(&status->members[i], host, &port)) {
+        if (status->members[i].id == status->self_id && !parse_api_address(&status->members[i], host, &port)) {
             port = 0;
         }
     }
@@ -83,7 +83,7 @@ static int write_servers(struct tt_pass *pass, const struct tt_cluster_status *s
     for (uint32_t i = 0; i < status->member_count; i++) {
         char host[TT_ADDRESS_SIZE];
         uint16_t own = 0;
-        if (!reach(&status->members[i], host, &own) || own != port) {
+        if (!parse_api_address(&status->members[i], host, &own) || own != port) {
             continue;
         }
         const char *ip = tt_arena_strndup(pass->arena, host, strlen(host));
@@ -119,7 +119,7 @@ static int reconcile_api_service(struct tt_controller *base, struct tt_pass *pas
     struct tt_cluster_status *status = tt_arena_alloc(pass->arena, sizeof *status);
     struct tt_view ns;
     TT_ASSERT(tt_str_eq_c(key, API_KEY) && status != NULL);
-    pass->requeue_after_ms = LOOK_MS;
+    pass->requeue_after_ms = POLL_MS;
     int r = tt_pass_get(pass, &ref, &ns, err);
     if (r != TT_OK || ns.item == NULL) {
         return r; /* the cluster is bootstrapping */

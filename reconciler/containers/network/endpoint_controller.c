@@ -33,9 +33,9 @@ struct group {
     int64_t ports[PORTS_MAX]; /* number of each Service port; 0: these pods lack it */
     yyjson_mut_val *slice;    /* endpoints for the EndpointSlice */
     yyjson_mut_val *ready;    /* ready addresses for Endpoints */
-    yyjson_mut_val *others;   /* not-ready addresses for Endpoints */
+    yyjson_mut_val *not_ready;   /* not-ready addresses for Endpoints */
 };
-struct endpoint_plan {
+struct endpoint_pass {
     struct tt_pass *pass;            /* borrowed */
     struct tt_view service;
     yyjson_val *selector;            /* a non-empty object */
@@ -64,13 +64,13 @@ static bool selects(yyjson_val *selector, yyjson_val *labels)
     return true;
 }
 
-static void resolve_ports(const struct endpoint_plan *plan, const struct tt_view *pod,
+static void resolve_ports(const struct endpoint_pass *rec, const struct tt_view *pod,
                           int64_t *numbers)
 {
     size_t index;
     size_t count;
     yyjson_val *port;
-    yyjson_arr_foreach(plan->ports, index, count, port)
+    yyjson_arr_foreach(rec->ports, index, count, port)
     {
         yyjson_val *target = yyjson_obj_get(port, "targetPort");
         if (index == PORTS_MAX) {
@@ -83,34 +83,34 @@ static void resolve_ports(const struct endpoint_plan *plan, const struct tt_view
     }
 }
 
-static struct group *group_of(struct endpoint_plan *plan, const int64_t *numbers)
+static struct group *group_of(struct endpoint_pass *rec, const int64_t *numbers)
 {
-    for (size_t i = 0; i < plan->group_count; i++) {
-        if (memcmp(plan->groups[i].ports, numbers, sizeof plan->groups[i].ports) == 0) {
-            return &plan->groups[i];
+    for (size_t i = 0; i < rec->group_count; i++) {
+        if (memcmp(rec->groups[i].ports, numbers, sizeof rec->groups[i].ports) == 0) {
+            return &rec->groups[i];
         }
     }
-    if (plan->count > 0 && plan->group_count == GROUPS_MAX) {
+    if (rec->count > 0 && rec->group_count == GROUPS_MAX) {
         return NULL;
     }
-    if (plan->count > 0) {
-        plan->group_count++;
+    if (rec->count > 0) {
+        rec->group_count++;
     }
-    struct group *group = &plan->groups[plan->group_count - 1];
+    struct group *group = &rec->groups[rec->group_count - 1];
     memcpy(group->ports, numbers, sizeof group->ports);
     return group;
 }
 
-static bool add_endpoint(struct endpoint_plan *plan, struct group *group, const struct tt_view *pod,
+static bool add_endpoint(struct endpoint_pass *rec, struct group *group, const struct tt_view *pod,
                          bool is_ready)
 {
-    yyjson_mut_doc *doc = plan->doc;
-    bool is_ending = tt_view_is_deleting(pod);
+    yyjson_mut_doc *doc = rec->doc;
+    bool is_terminating = tt_view_is_deleting(pod);
     bool is_serving = tt_view_condition_true(pod, "Ready", NULL);
     struct tt_str address = tt_view_str(pod, "status.podIP");
     struct tt_str node = tt_view_str(pod, "spec.nodeName");
     /* A pod has a DNS name only under the Service named in its spec.subdomain. */
-    bool is_named = tt_str_eq(tt_view_str(pod, "spec.subdomain"), plan->service.ref.name);
+    bool is_named = tt_str_eq(tt_view_str(pod, "spec.subdomain"), rec->service.ref.name);
     struct tt_str host = is_named ? tt_view_str(pod, "spec.hostname") : TT_STR("");
     yyjson_mut_val *target =
         TT_JSON_BUILD(doc, "{kind: %, namespace: %, name: %, uid: %}", TT_IN("Pod"),
@@ -120,69 +120,69 @@ static bool add_endpoint(struct endpoint_plan *plan, struct group *group, const 
         doc,
         "{addresses: [%], conditions: {ready: %, serving: %, terminating: %}, hostname: %?,"
         " targetRef: %, nodeName: %?}",
-        TT_IN(address), TT_IN(is_ready), TT_IN(is_serving), TT_IN(is_ending), TT_IN(host),
+        TT_IN(address), TT_IN(is_ready), TT_IN(is_serving), TT_IN(is_terminating), TT_IN(host),
         TT_IN(target), TT_IN(node));
     yyjson_mut_val *in_list =
         TT_JSON_BUILD(doc, "{ip: %, hostname: %?, nodeName: %?, targetRef: %}", TT_IN(address),
                       TT_IN(host), TT_IN(node), TT_IN(same));
     return in_slice != NULL && in_list != NULL && yyjson_mut_arr_append(group->slice, in_slice) &&
-           yyjson_mut_arr_append(is_ready ? group->ready : group->others, in_list);
+           yyjson_mut_arr_append(is_ready ? group->ready : group->not_ready, in_list);
 }
 
-static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+static int visit_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct endpoint_plan *plan = ctx;
+    struct endpoint_pass *rec = ctx;
     int64_t numbers[PORTS_MAX] = {0};
     struct tt_str phase = tt_view_str(pod, "status.phase");
-    if (pod->root == NULL || !selects(plan->selector, tt_json_get(pod->root, "metadata.labels")) ||
+    if (pod->root == NULL || !selects(rec->selector, tt_json_get(pod->root, "metadata.labels")) ||
         tt_view_str(pod, "status.podIP").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
-        tt_str_eq_c(phase, "Failed") || plan->count == ENDPOINTS_MAX) {
+        tt_str_eq_c(phase, "Failed") || rec->count == ENDPOINTS_MAX) {
         return TT_OK;
     }
-    resolve_ports(plan, pod, numbers);
-    struct group *group = group_of(plan, numbers);
+    resolve_ports(rec, pod, numbers);
+    struct group *group = group_of(rec, numbers);
     if (group == NULL) {
         return TT_OK;
     }
     bool publishes =
-        yyjson_is_true(tt_json_get(plan->service.root, "spec.publishNotReadyAddresses"));
+        yyjson_is_true(tt_json_get(rec->service.root, "spec.publishNotReadyAddresses"));
     bool is_ready =
         publishes || (tt_view_condition_true(pod, "Ready", NULL) && !tt_view_is_deleting(pod));
-    plan->count++;
-    return add_endpoint(plan, group, pod, is_ready)
+    rec->count++;
+    return add_endpoint(rec, group, pod, is_ready)
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "build the Service's endpoints: memory limit exceeded");
 }
 
 /* Visits the pods whose stored text contains the selector's first pair. */
-static int see_pods(struct endpoint_plan *plan, struct tt_err *err)
+static int collect_endpoints(struct endpoint_pass *rec, struct tt_err *err)
 {
-    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = plan->service.ref.ns};
-    yyjson_obj_iter iter = yyjson_obj_iter_with(plan->selector);
+    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = rec->service.ref.ns};
+    yyjson_obj_iter iter = yyjson_obj_iter_with(rec->selector);
     yyjson_val *key = yyjson_obj_iter_next(&iter);
-    const char *pair = tt_arena_printf(plan->pass->arena, "\"%s\":\"%s\"", yyjson_get_str(key),
+    const char *pair = tt_arena_printf(rec->pass->arena, "\"%s\":\"%s\"", yyjson_get_str(key),
                                        yyjson_get_str(yyjson_obj_iter_get_val(key)));
     if (pair == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "read the Service's selector: memory limit exceeded");
     }
     const struct tt_pass_search search = {
-        .prefix = &pods, .needle = tt_str_c(pair), .each = see_pod, .ctx = plan};
-    return tt_pass_search(plan->pass, &search, err);
+        .prefix = &pods, .needle = tt_str_c(pair), .each = visit_pod, .ctx = rec};
+    return tt_pass_search(rec->pass, &search, err);
 }
 
 /* ---- writing ---- */
 
-static yyjson_mut_val *ports_of(const struct endpoint_plan *plan, const struct group *group)
+static yyjson_mut_val *ports_of(const struct endpoint_pass *rec, const struct group *group)
 {
-    yyjson_mut_val *list = yyjson_mut_arr(plan->doc);
+    yyjson_mut_val *list = yyjson_mut_arr(rec->doc);
     size_t index;
     size_t count;
     yyjson_val *port;
-    yyjson_arr_foreach(plan->ports, index, count, port)
+    yyjson_arr_foreach(rec->ports, index, count, port)
     {
         if (index < PORTS_MAX && group->ports[index] != 0) {
             yyjson_mut_val *one =
-                TT_JSON_BUILD(plan->doc, "{name: %, port: %, protocol: %, appProtocol: %?}",
+                TT_JSON_BUILD(rec->doc, "{name: %, port: %, protocol: %, appProtocol: %?}",
                               TT_IN(tt_json_get_str(port, "name")), TT_IN(group->ports[index]),
                               TT_IN(tt_json_get_str(port, "protocol")),
                               TT_IN(tt_json_get_str(port, "appProtocol")));
@@ -194,107 +194,107 @@ static yyjson_mut_val *ports_of(const struct endpoint_plan *plan, const struct g
     return list;
 }
 
-static yyjson_mut_val *metadata_of(const struct endpoint_plan *plan, struct tt_str name,
+static yyjson_mut_val *metadata_of(const struct endpoint_pass *rec, struct tt_str name,
                                    bool is_slice)
 {
-    const struct tt_view *service = &plan->service;
+    const struct tt_view *service = &rec->service;
     yyjson_mut_val *owner = TT_JSON_BUILD(
-        plan->doc, "{apiVersion: %, kind: %, name: %, uid: %, controller: true}", TT_IN("v1"),
+        rec->doc, "{apiVersion: %, kind: %, name: %, uid: %, controller: true}", TT_IN("v1"),
         TT_IN("Service"), TT_IN(service->ref.name), TT_IN(tt_view_uid(service)));
     yyjson_mut_val *metadata =
-        TT_JSON_BUILD(plan->doc, "{name: %, ownerReferences: [%]}", TT_IN(name), TT_IN(owner));
-    yyjson_mut_val *labels = yyjson_mut_obj(plan->doc);
+        TT_JSON_BUILD(rec->doc, "{name: %, ownerReferences: [%]}", TT_IN(name), TT_IN(owner));
+    yyjson_mut_val *labels = yyjson_mut_obj(rec->doc);
     if (metadata == NULL || labels == NULL || !is_slice) {
         return metadata;
     }
-    return tt_json_put_str(plan->doc, labels, TT_STR("kubernetes.io/service-name"),
+    return tt_json_put_str(rec->doc, labels, TT_STR("kubernetes.io/service-name"),
                            service->ref.name) &&
-                   tt_json_put_str(plan->doc, labels,
+                   tt_json_put_str(rec->doc, labels,
                                    TT_STR("endpointslice.kubernetes.io/managed-by"),
                                    TT_STR("endpointslice-controller.k8s.io")) &&
-                   tt_json_put(plan->doc, metadata, TT_STR("labels"), labels)
+                   tt_json_put(rec->doc, metadata, TT_STR("labels"), labels)
                ? metadata
                : NULL;
 }
 
 /* Builds a slice name from the Service's name and uid. The uid avoids collisions with slices
  * written by users. */
-static void slice_name(const struct endpoint_plan *plan, size_t group, char out[NAME_MAX_SIZE])
+static void slice_name(const struct endpoint_pass *rec, size_t group, char out[NAME_MAX_SIZE])
 {
-    struct tt_str name = tt_str_head(plan->service.ref.name, NAME_KEPT);
+    struct tt_str name = tt_str_head(rec->service.ref.name, NAME_KEPT);
     (void)snprintf(out, NAME_MAX_SIZE, "%.*s-%.*s%zu", TT_STR_ARG(name),
-                   TT_STR_ARG(tt_str_head(tt_view_uid(&plan->service), 5)), group);
+                   TT_STR_ARG(tt_str_head(tt_view_uid(&rec->service), 5)), group);
 }
 
-static int write_slice(struct endpoint_plan *plan, size_t i, struct tt_err *err)
+static int write_slice(struct endpoint_pass *rec, size_t i, struct tt_err *err)
 {
     static const char *const members[2] = {"endpoints", "ports"};
-    const struct group *group = &plan->groups[i];
+    const struct group *group = &rec->groups[i];
     char name[NAME_MAX_SIZE];
-    slice_name(plan, i, name);
+    slice_name(rec, i, name);
     const struct tt_object_ref ref = {TT_STR(SLICE_GROUP), TT_STR("endpointslices"),
-                                      plan->service.ref.ns, tt_str_c(name)};
-    if (i < plan->group_count) {
+                                      rec->service.ref.ns, tt_str_c(name)};
+    if (i < rec->group_count) {
         yyjson_mut_val *root =
-            TT_JSON_BUILD(plan->doc, "{metadata: %, addressType: %, endpoints: %, ports: %}",
-                          TT_IN(metadata_of(plan, ref.name, true)), TT_IN("IPv4"),
-                          TT_IN(group->slice), TT_IN(ports_of(plan, group)));
-        return write_derived(plan->pass, &ref, root, members, err);
+            TT_JSON_BUILD(rec->doc, "{metadata: %, addressType: %, endpoints: %, ports: %}",
+                          TT_IN(metadata_of(rec, ref.name, true)), TT_IN("IPv4"),
+                          TT_IN(group->slice), TT_IN(ports_of(rec, group)));
+        return write_derived(rec->pass, &ref, root, members, err);
     }
     struct tt_view old;
-    int r = tt_pass_get(plan->pass, &ref, &old, err);
-    return r != TT_OK || old.item == NULL ? r : tt_pass_delete(plan->pass, &old, -1, err);
+    int r = tt_pass_get(rec->pass, &ref, &old, err);
+    return r != TT_OK || old.item == NULL ? r : tt_pass_delete(rec->pass, &old, -1, err);
 }
 
-static int write_endpoints(struct endpoint_plan *plan, struct tt_err *err)
+static int write_endpoints(struct endpoint_pass *rec, struct tt_err *err)
 {
     static const char *const members[2] = {"subsets", NULL};
     const struct tt_object_ref ref = {.resource = TT_STR("endpoints"),
-                                      .ns = plan->service.ref.ns,
-                                      .name = plan->service.ref.name};
-    yyjson_mut_val *subsets = yyjson_mut_arr(plan->doc);
-    for (size_t i = 0; plan->count > 0 && i < plan->group_count; i++) {
-        const struct group *group = &plan->groups[i];
+                                      .ns = rec->service.ref.ns,
+                                      .name = rec->service.ref.name};
+    yyjson_mut_val *subsets = yyjson_mut_arr(rec->doc);
+    for (size_t i = 0; rec->count > 0 && i < rec->group_count; i++) {
+        const struct group *group = &rec->groups[i];
         yyjson_mut_val *subset =
-            TT_JSON_BUILD(plan->doc, "{addresses: %, notReadyAddresses: %, ports: %}",
-                          TT_IN(group->ready), TT_IN(group->others), TT_IN(ports_of(plan, group)));
+            TT_JSON_BUILD(rec->doc, "{addresses: %, notReadyAddresses: %, ports: %}",
+                          TT_IN(group->ready), TT_IN(group->not_ready), TT_IN(ports_of(rec, group)));
         if (subset == NULL || !yyjson_mut_arr_append(subsets, subset)) {
             return TT_FAIL(err, TT_ETOOLARGE, "build the Service's endpoints: memory limit exceeded");
         }
     }
-    yyjson_mut_val *root = TT_JSON_BUILD(plan->doc, "{metadata: %, subsets: %}",
-                                         TT_IN(metadata_of(plan, ref.name, false)), TT_IN(subsets));
-    return write_derived(plan->pass, &ref, root, members, err);
+    yyjson_mut_val *root = TT_JSON_BUILD(rec->doc, "{metadata: %, subsets: %}",
+                                         TT_IN(metadata_of(rec, ref.name, false)), TT_IN(subsets));
+    return write_derived(rec->pass, &ref, root, members, err);
 }
 
 static int reconcile_service(struct tt_controller *self, struct tt_pass *pass,
                              const struct tt_view *view, struct tt_err *err)
 {
-    struct endpoint_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
+    struct endpoint_pass *rec = tt_arena_alloc(pass->arena, sizeof *rec);
     (void)self; /* its index only selects the Services to enqueue */
-    TT_ASSERT(plan != NULL);
-    *plan = (struct endpoint_plan){
+    TT_ASSERT(rec != NULL);
+    *rec = (struct endpoint_pass){
         .pass = pass, .service = *view, .group_count = 1, .doc = tt_json_new(pass->arena)};
-    plan->selector = tt_json_get(plan->service.root, "spec.selector");
-    plan->ports = tt_json_get(plan->service.root, "spec.ports");
-    if (tt_str_eq_c(tt_view_str(&plan->service, "spec.type"), "ExternalName")) {
+    rec->selector = tt_json_get(rec->service.root, "spec.selector");
+    rec->ports = tt_json_get(rec->service.root, "spec.ports");
+    if (tt_str_eq_c(tt_view_str(&rec->service, "spec.type"), "ExternalName")) {
         return TT_OK;
     }
-    if (yyjson_obj_size(plan->selector) == 0) { /* users manage its endpoints */
-        return mirror_endpoints(pass, &plan->service, err);
+    if (yyjson_obj_size(rec->selector) == 0) { /* users manage its endpoints */
+        return mirror_endpoints(pass, &rec->service, err);
     }
     for (size_t i = 0; i < GROUPS_MAX; i++) {
-        plan->groups[i].slice = yyjson_mut_arr(plan->doc);
-        plan->groups[i].ready = yyjson_mut_arr(plan->doc);
-        plan->groups[i].others = yyjson_mut_arr(plan->doc);
+        rec->groups[i].slice = yyjson_mut_arr(rec->doc);
+        rec->groups[i].ready = yyjson_mut_arr(rec->doc);
+        rec->groups[i].not_ready = yyjson_mut_arr(rec->doc);
     }
-    int r = see_pods(plan, err);
-    r = r != TT_OK ? r : write_endpoints(plan, err);
+    int r = collect_endpoints(rec, err);
+    r = r != TT_OK ? r : write_endpoints(rec, err);
     for (size_t i = 0; r == TT_OK && i < GROUPS_MAX; i++) {
-        r = write_slice(plan, i, err);
+        r = write_slice(rec, i, err);
     }
-    r = r != TT_OK ? r : mirror_endpoints(pass, &plan->service, err); /* removes slices mirrored before it had a selector */
-    return r == TT_OK && pass->write_count > 0 ? tt_pass_rely(pass, &plan->service, err) : r;
+    r = r != TT_OK ? r : mirror_endpoints(pass, &rec->service, err); /* removes slices mirrored before it had a selector */
+    return r == TT_OK && pass->write_count > 0 ? tt_pass_rely(pass, &rec->service, err) : r;
 }
 
 /* ---- observing ---- */
@@ -307,7 +307,7 @@ static struct tt_str term_of(struct tt_str ns, yyjson_val *key, char out[TERM_MA
 }
 
 static void observe_service(struct endpoint_controller *self, const struct tt_item *item,
-                            struct tt_observer *observer, bool is_there)
+                            struct tt_observer *observer, bool exists)
 {
     struct tt_view service;
     char term[TERM_MAX];
@@ -320,14 +320,14 @@ static void observe_service(struct endpoint_controller *self, const struct tt_it
         return;
     }
     struct tt_str found = term_of(service.ref.ns, pair, term);
-    if (is_there) {
+    if (exists) {
         tt_index_add(self->services, found, item->key);
     } else {
         tt_index_remove(self->services, found, item->key);
     }
 }
 
-static void wake(void *ctx, struct tt_str key)
+static void enqueue_service(void *ctx, struct tt_str key)
 {
     struct tt_object_ref ref;
     if (tt_key_parse(key, &ref)) {
@@ -346,7 +346,7 @@ static void observe_pod(struct endpoint_controller *self, const struct tt_item *
     }
     yyjson_obj_iter iter = yyjson_obj_iter_with(tt_json_get(pod.root, "metadata.labels"));
     while ((pair = yyjson_obj_iter_next(&iter)) != NULL) {
-        tt_index_each(self->services, term_of(pod.ref.ns, pair, term), wake, observer);
+        tt_index_each(self->services, term_of(pod.ref.ns, pair, term), enqueue_service, observer);
     }
 }
 

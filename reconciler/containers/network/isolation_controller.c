@@ -18,7 +18,7 @@ enum {
     TEXT_MAX = 2 << 20,      /* total size of a namespace's policies */
     RANGES_MAX = 1 << 20,    /* address ranges before merging */
     WRITTEN_MAX = 900 << 10, /* the object must stay below 1 MiB */
-    FACTS_MAX = 1 << 20,
+    INPUTS_MAX = 1 << 20,
     POD_SIZE = 80 /* per listed pod, excluding name, uid and policies */
 };
 #define POLICY_GROUP    "networking.k8s.io"
@@ -34,7 +34,7 @@ struct entry {
     const struct tt_item *item;
     struct network_policy policy; /* set by read_policies */
 };
-struct isolation_plan {
+struct isolation_pass {
     struct tt_pass *pass;        /* borrowed */
     struct tt_str ns;            /* the key */
     struct entry *first;         /* list of all policies */
@@ -48,40 +48,40 @@ struct isolation_plan {
 
 /* ---- pods ---- */
 
-static int enter(struct isolation_plan *plan, struct tt_str ns, struct tt_err *err)
+static int set_namespace(struct isolation_pass *rec, struct tt_str ns, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = ns};
     struct tt_view view;
-    if (tt_str_eq(ns, plan->last_ns)) {
+    if (tt_str_eq(ns, rec->last_ns)) {
         return TT_OK;
     }
-    int r = tt_pass_get(plan->pass, &ref, &view, err);
+    int r = tt_pass_get(rec->pass, &ref, &view, err);
     yyjson_val *labels =
         r == TT_OK && view.item != NULL ? tt_json_get(view.root, "metadata.labels") : NULL;
-    for (struct entry *entry = plan->first; entry != NULL; entry = entry->next) {
-        network_policy_enter(&entry->policy, labels, tt_str_eq(ns, plan->ns));
+    for (struct entry *entry = rec->first; entry != NULL; entry = entry->next) {
+        network_policy_set_namespace(&entry->policy, labels, tt_str_eq(ns, rec->ns));
     }
-    plan->last_ns = ns;
+    rec->last_ns = ns;
     return r;
 }
 
-static bool list_pod(struct isolation_plan *plan, const struct tt_view *pod,
+static bool list_pod(struct isolation_pass *rec, const struct tt_view *pod,
                      yyjson_mut_val *const *sides)
 {
     size_t policies = yyjson_mut_arr_size(sides[0]) + yyjson_mut_arr_size(sides[1]);
     size_t size = POD_SIZE + pod->ref.name.len + tt_view_uid(pod).len + 6 * policies;
-    if (!policy_writer_take(&plan->writer, size)) {
+    if (!policy_writer_reserve(&rec->writer, size)) {
         return true; /* an unlisted pod is denied all traffic */
     }
     yyjson_mut_val *one = TT_JSON_BUILD(
-        plan->writer.doc, "{name: %, uid: %, address: %, ingress: %, egress: %}",
+        rec->writer.doc, "{name: %, uid: %, address: %, ingress: %, egress: %}",
         TT_IN(pod->ref.name), TT_IN(tt_view_uid(pod)), TT_IN(tt_view_str(pod, "status.podIP")),
         TT_IN(sides[POLICY_INGRESS]), TT_IN(sides[POLICY_EGRESS]));
-    return one != NULL && yyjson_mut_arr_append(plan->pods, one);
+    return one != NULL && yyjson_mut_arr_append(rec->pods, one);
 }
 
 /* Reports whether the pod has its own IP and has not finished. */
-static bool has_part(const struct tt_view *pod, uint32_t *ret_address)
+static bool has_pod_network(const struct tt_view *pod, uint32_t *ret_address)
 {
     struct tt_str phase = tt_view_str(pod, "status.phase");
     return !yyjson_is_true(tt_json_get(pod->root, "spec.hostNetwork")) &&
@@ -90,84 +90,84 @@ static bool has_part(const struct tt_view *pod, uint32_t *ret_address)
 }
 
 /* Passes the pod to every policy. Appends the indexes of the policies that select it to `sides`. */
-static bool show_pod(struct isolation_plan *plan, const struct policy_pod *pod,
+static bool match_policies(struct isolation_pass *rec, const struct policy_pod *pod,
                      yyjson_mut_val *const *sides)
 {
-    int64_t place = 0;
+    int64_t position = 0;
     bool ok = true;
-    for (struct entry *entry = plan->first; ok && entry != NULL; entry = entry->next, place++) {
-        bool is_selected = network_policy_see(&entry->policy, pod, &plan->pool);
+    for (struct entry *entry = rec->first; ok && entry != NULL; entry = entry->next, position++) {
+        bool is_selected = network_policy_add_pod(&entry->policy, pod, &rec->pool);
         for (size_t side = 0; is_selected && side < POLICY_SIDES; side++) {
             ok = ok && (!entry->policy.isolates[side] ||
-                        yyjson_mut_arr_add_int(plan->writer.doc, sides[side], place));
+                        yyjson_mut_arr_add_int(rec->writer.doc, sides[side], position));
         }
     }
     return ok;
 }
 
-static int see_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int visit_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct isolation_plan *plan = ctx;
+    struct isolation_pass *rec = ctx;
     struct policy_pod pod = {.view = view,
                              .labels = tt_json_get(view->root, "metadata.labels"),
-                             .is_own = tt_str_eq(view->ref.ns, plan->ns)};
-    if (!has_part(view, &pod.address)) {
+                             .is_own = tt_str_eq(view->ref.ns, rec->ns)};
+    if (!has_pod_network(view, &pod.address)) {
         return TT_OK;
     }
-    int r = enter(plan, view->ref.ns, err);
-    yyjson_mut_val *sides[POLICY_SIDES] = {yyjson_mut_arr(plan->writer.doc),
-                                           yyjson_mut_arr(plan->writer.doc)};
+    int r = set_namespace(rec, view->ref.ns, err);
+    yyjson_mut_val *sides[POLICY_SIDES] = {yyjson_mut_arr(rec->writer.doc),
+                                           yyjson_mut_arr(rec->writer.doc)};
     if (r != TT_OK) {
         return r;
     }
-    bool ok = sides[0] != NULL && sides[1] != NULL && show_pod(plan, &pod, sides) &&
-              (!pod.is_own || list_pod(plan, view, sides));
+    bool ok = sides[0] != NULL && sides[1] != NULL && match_policies(rec, &pod, sides) &&
+              (!pod.is_own || list_pod(rec, view, sides));
     return ok ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "list the namespace's pods: memory limit exceeded");
 }
 
 /* ---- policies ---- */
 
-static int see_policy(void *ctx, const struct tt_view *policy, struct tt_err *err)
+static int collect_policy(void *ctx, const struct tt_view *policy, struct tt_err *err)
 {
-    struct isolation_plan *plan = ctx;
-    struct entry *entry = tt_arena_alloc(plan->pass->arena, sizeof *entry);
+    struct isolation_pass *rec = ctx;
+    struct entry *entry = tt_arena_alloc(rec->pass->arena, sizeof *entry);
     if (entry == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "resolve NetworkPolicies: memory limit exceeded");
     }
     *entry = (struct entry){.item = policy->item};
-    *plan->end = entry;
-    plan->end = &entry->next;
-    plan->text_size += policy->item->value.bytes.len;
+    *rec->end = entry;
+    rec->end = &entry->next;
+    rec->text_size += policy->item->value.bytes.len;
     return TT_OK;
 }
 
-static int read_policies(struct isolation_plan *plan, bool *ret_looks_outside, struct tt_err *err)
+static int read_policies(struct isolation_pass *rec, bool *ret_is_cross_ns, struct tt_err *err)
 {
-    bool looks_outside = false;
+    bool is_cross_ns = false;
     int r = TT_OK;
-    for (struct entry *entry = plan->first; r == TT_OK && entry != NULL; entry = entry->next) {
+    for (struct entry *entry = rec->first; r == TT_OK && entry != NULL; entry = entry->next) {
         struct tt_view view;
-        r = tt_pass_view(plan->pass, entry->item, &view, err);
-        r = r != TT_OK ? r : network_policy_read(&entry->policy, &view, &plan->pool, err);
-        looks_outside |= r == TT_OK && entry->policy.looks_outside;
+        r = tt_pass_view(rec->pass, entry->item, &view, err);
+        r = r != TT_OK ? r : network_policy_read(&entry->policy, &view, &rec->pool, err);
+        is_cross_ns |= r == TT_OK && entry->policy.is_cross_ns;
     }
-    *ret_looks_outside = looks_outside;
+    *ret_is_cross_ns = is_cross_ns;
     return r;
 }
 
-static int resolve(struct isolation_plan *plan, yyjson_mut_val *policies, struct tt_err *err)
+static int resolve(struct isolation_pass *rec, yyjson_mut_val *policies, struct tt_err *err)
 {
-    struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = plan->ns};
-    bool looks_outside = false;
-    int r = read_policies(plan, &looks_outside, err);
-    if (looks_outside) {
+    struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = rec->ns};
+    bool is_cross_ns = false;
+    int r = read_policies(rec, &is_cross_ns, err);
+    if (is_cross_ns) {
         pods.ns = TT_STR("");
     }
     const struct tt_pass_search search = {
-        .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = see_pod, .ctx = plan};
-    r = r != TT_OK ? r : tt_pass_search(plan->pass, &search, err);
-    for (struct entry *entry = plan->first; r == TT_OK && entry != NULL; entry = entry->next) {
-        yyjson_mut_val *one = network_policy_write(&entry->policy, &plan->writer);
+        .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = visit_pod, .ctx = rec};
+    r = r != TT_OK ? r : tt_pass_search(rec->pass, &search, err);
+    for (struct entry *entry = rec->first; r == TT_OK && entry != NULL; entry = entry->next) {
+        yyjson_mut_val *one = network_policy_write(&entry->policy, &rec->writer);
         if (one == NULL || !yyjson_mut_arr_append(policies, one)) {
             r = TT_FAIL(err, TT_ETOOLARGE, "resolve NetworkPolicies: memory limit exceeded");
         }
@@ -175,32 +175,32 @@ static int resolve(struct isolation_plan *plan, yyjson_mut_val *policies, struct
     return r;
 }
 
-static void tell_cut(struct isolation_plan *plan, struct tt_err *err)
+static void report_truncation(struct isolation_pass *rec, struct tt_err *err)
 {
     struct tt_view policy;
-    if (plan->pass->write_count > 0 &&
-        tt_pass_view(plan->pass, plan->first->item, &policy, err) == TT_OK) {
+    if (rec->pass->write_count > 0 &&
+        tt_pass_view(rec->pass, rec->first->item, &policy, err) == TT_OK) {
         tt_pass_event(
-            plan->pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
+            rec->pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
             "The NetworkPolicies of this namespace exceed the size limit for nodes: some connections that they allow are refused");
     }
 }
 
-static int write_isolation(struct isolation_plan *plan, const struct tt_object_ref *ref,
+static int write_isolation(struct isolation_pass *rec, const struct tt_object_ref *ref,
                            struct tt_err *err)
 {
     static const char *const members[2] = {"pods", "policies"};
-    yyjson_mut_doc *doc = tt_json_new(plan->pass->arena);
-    plan->writer = (struct policy_writer){.doc = doc, .left = WRITTEN_MAX};
-    plan->pods = doc != NULL ? yyjson_mut_arr(doc) : NULL;
+    yyjson_mut_doc *doc = tt_json_new(rec->pass->arena);
+    rec->writer = (struct policy_writer){.doc = doc, .left = WRITTEN_MAX};
+    rec->pods = doc != NULL ? yyjson_mut_arr(doc) : NULL;
     yyjson_mut_val *policies = doc != NULL ? yyjson_mut_arr(doc) : NULL;
-    if (plan->pods == NULL || policies == NULL) {
+    if (rec->pods == NULL || policies == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "resolve NetworkPolicies: memory limit exceeded");
     }
-    bool is_too_much = plan->text_size > TEXT_MAX; /* then no pod is listed, so all are denied */
-    int r = is_too_much ? TT_OK : resolve(plan, policies, err);
+    bool is_too_large = rec->text_size > TEXT_MAX; /* then no pod is listed, so all are denied */
+    int r = is_too_large ? TT_OK : resolve(rec, policies, err);
     if (r == TT_EBADREQUEST) { /* an oversized selector: fail closed */
-        is_too_much = yyjson_mut_arr_clear(plan->pods) && yyjson_mut_arr_clear(policies);
+        is_too_large = yyjson_mut_arr_clear(rec->pods) && yyjson_mut_arr_clear(policies);
         tt_err_init(err);
         r = TT_OK;
     }
@@ -208,10 +208,10 @@ static int write_isolation(struct isolation_plan *plan, const struct tt_object_r
         return r;
     }
     yyjson_mut_val *root = TT_JSON_BUILD(doc, "{metadata: {name: %}, pods: %, policies: %}",
-                                         TT_IN(ref->name), TT_IN(plan->pods), TT_IN(policies));
-    r = write_derived(plan->pass, ref, root, members, err);
-    if (r == TT_OK && (is_too_much || plan->pool.is_cut || plan->writer.is_cut)) {
-        tell_cut(plan, err);
+                                         TT_IN(ref->name), TT_IN(rec->pods), TT_IN(policies));
+    r = write_derived(rec->pass, ref, root, members, err);
+    if (r == TT_OK && (is_too_large || rec->pool.is_truncated || rec->writer.is_truncated)) {
+        report_truncation(rec, err);
     }
     return r;
 }
@@ -219,7 +219,7 @@ static int write_isolation(struct isolation_plan *plan, const struct tt_object_r
 static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                                struct tt_err *err)
 {
-    struct isolation_plan plan = {
+    struct isolation_pass rec = {
         .pass = pass, .ns = key, .pool = {.arena = pass->arena, .left = RANGES_MAX}};
     const struct tt_object_ref policies = {TT_STR(POLICY_GROUP), TT_STR("networkpolicies"), key,
                                            TT_STR("")};
@@ -227,10 +227,10 @@ static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass,
                                       TT_STR("policies")};
     struct tt_view old;
     (void)base; /* its index only selects the keys to enqueue */
-    plan.end = &plan.first;
-    int r = tt_pass_each(pass, &policies, see_policy, &plan, err);
-    if (r != TT_OK || plan.first != NULL) {
-        return r != TT_OK ? r : write_isolation(&plan, &ref, err);
+    rec.end = &rec.first;
+    int r = tt_pass_each(pass, &policies, collect_policy, &rec, err);
+    if (r != TT_OK || rec.first != NULL) {
+        return r != TT_OK ? r : write_isolation(&rec, &ref, err);
     }
     r = tt_pass_get(pass, &ref, &old, err);
     return r != TT_OK || old.item == NULL ? r : tt_pass_delete(pass, &old, -1, err);
@@ -247,11 +247,11 @@ static struct tt_str term_of(struct tt_str ns, char out[TT_OBJECT_KEY_SIZE_MAX])
 
 /* Reports, without parsing, whether a policy may depend on other namespaces. False positives are
  * rare and harmless. */
-static bool may_look_outside(const struct tt_item *item, struct tt_observer *observer)
+static bool may_be_cross_ns(const struct tt_item *item, struct tt_observer *observer)
 {
-    return tt_observe_mentions(observer, item, "\"namespaceSelector\":") ||
-           (tt_observe_mentions(observer, item, "\"egress\":") &&
-            tt_observe_mentions(observer, item, "\"port\":\""));
+    return tt_observe_contains(observer, item, "\"namespaceSelector\":") ||
+           (tt_observe_contains(observer, item, "\"egress\":") &&
+            tt_observe_contains(observer, item, "\"port\":\""));
 }
 
 static void observe_policy(struct isolation_controller *self, const struct tt_change *change,
@@ -265,13 +265,13 @@ static void observe_policy(struct isolation_controller *self, const struct tt_ch
     } else {
         tt_index_add(self->policies, term_of(ns, text), key);
     }
-    if (change->item != NULL && may_look_outside(change->item, observer)) {
+    if (change->item != NULL && may_be_cross_ns(change->item, observer)) {
         tt_index_add(self->policies, TT_STR(OUTSIDE), key);
     }
     tt_observe_add(observer, ns, 0);
 }
 
-static void wake(void *ctx, struct tt_str key)
+static void enqueue_namespace(void *ctx, struct tt_str key)
 {
     struct tt_object_ref ref;
     if (tt_key_parse(key, &ref)) {
@@ -280,7 +280,7 @@ static void wake(void *ctx, struct tt_str key)
 }
 
 /* Writes the pod fields that policies depend on. Returns false if they cannot be read. */
-static bool write_facts(const struct tt_item *item, struct tt_observer *observer,
+static bool write_policy_inputs(const struct tt_item *item, struct tt_observer *observer,
                         struct tt_buf *out)
 {
     struct tt_view pod;
@@ -310,15 +310,15 @@ static void observe_pod(struct isolation_controller *self, const struct tt_chang
     TT_AUTO_BUF struct tt_buf before;
     TT_AUTO_BUF struct tt_buf after;
     char text[TT_OBJECT_KEY_SIZE_MAX];
-    tt_buf_init(&before, FACTS_MAX);
-    tt_buf_init(&after, FACTS_MAX);
-    if (tt_index_empty(self->policies) || (write_facts(change->prev, observer, &before) &&
-                                           write_facts(change->item, observer, &after) &&
+    tt_buf_init(&before, INPUTS_MAX);
+    tt_buf_init(&after, INPUTS_MAX);
+    if (tt_index_empty(self->policies) || (write_policy_inputs(change->prev, observer, &before) &&
+                                           write_policy_inputs(change->item, observer, &after) &&
                                            tt_str_eq(tt_buf_view(&before), tt_buf_view(&after)))) {
         return;
     }
-    tt_index_each(self->policies, term_of(ns, text), wake, observer);
-    tt_index_each(self->policies, TT_STR(OUTSIDE), wake, observer);
+    tt_index_each(self->policies, term_of(ns, text), enqueue_namespace, observer);
+    tt_index_each(self->policies, TT_STR(OUTSIDE), enqueue_namespace, observer);
 }
 
 static void observe_isolation(struct tt_controller *base, const struct tt_change *change,
@@ -332,7 +332,7 @@ static void observe_isolation(struct tt_controller *base, const struct tt_change
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
         observe_pod(self, change, ref->ns, observer);
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces")) {
-        tt_index_each(self->policies, TT_STR(OUTSIDE), wake, observer);
+        tt_index_each(self->policies, TT_STR(OUTSIDE), enqueue_namespace, observer);
     }
 }
 

@@ -58,13 +58,13 @@ static yyjson_mut_val *metadata_of(struct mirror *mirror, struct tt_str name)
     yyjson_mut_val *metadata =
         TT_JSON_BUILD(doc, "{name: %, ownerReferences: [%]}", TT_IN(name), TT_IN(owner));
     yyjson_mut_val *labels = yyjson_mut_obj(doc);
-    bool is_whole = metadata != NULL && labels != NULL &&
+    bool is_complete = metadata != NULL && labels != NULL &&
                     tt_json_put_str(doc, labels, TT_STR("kubernetes.io/service-name"),
                                     mirror->service->ref.name) &&
                     tt_json_put_str(doc, labels, TT_STR("endpointslice.kubernetes.io/managed-by"),
                                     TT_STR("endpointslicemirroring-controller.k8s.io")) &&
                     tt_json_put(doc, metadata, TT_STR("labels"), labels);
-    return is_whole ? metadata : NULL;
+    return is_complete ? metadata : NULL;
 }
 
 /* Writes the slice of one subset and address family, or deletes it if it would be empty. `subset`
@@ -121,9 +121,9 @@ int mirror_endpoints(struct tt_pass *pass, const struct tt_view *service, struct
     const struct tt_object_ref ref = {
         .resource = TT_STR("endpoints"), .ns = service->ref.ns, .name = service->ref.name};
     struct mirror mirror = {.pass = pass, .service = service, .doc = tt_json_new(pass->arena)};
-    bool is_selecting = yyjson_obj_size(tt_json_get(service->root, "spec.selector")) > 0;
-    int r = is_selecting ? TT_OK : tt_pass_get(pass, &ref, &mirror.endpoints, err);
-    yyjson_val *subsets = r == TT_OK && !is_selecting && is_mirrored(&mirror.endpoints)
+    bool has_selector = yyjson_obj_size(tt_json_get(service->root, "spec.selector")) > 0;
+    int r = has_selector ? TT_OK : tt_pass_get(pass, &ref, &mirror.endpoints, err);
+    yyjson_val *subsets = r == TT_OK && !has_selector && is_mirrored(&mirror.endpoints)
                               ? tt_json_get(mirror.endpoints.root, "subsets")
                               : NULL;
     for (size_t i = 0; r == TT_OK && i < SUBSETS_MAX; i++) {

@@ -22,7 +22,7 @@ struct policy_port {
 struct peer {
     const struct tt_label_selector *pods;       /* NULL: all */
     const struct tt_label_selector *namespaces; /* NULL: the policy's own */
-    bool is_here;                               /* the current namespace matches */
+    bool matches_ns;                               /* the current namespace matches */
 };
 struct policy_rule {
     bool is_for_all;              /* the rule has no peers, so it allows all */
@@ -54,7 +54,7 @@ static int read_peers(struct policy_rule *rule, yyjson_val *list, struct address
     }
     yyjson_arr_foreach(list, i, n, item)
     {
-        struct peer peer = {.is_here = false};
+        struct peer peer = {.matches_ns = false};
         yyjson_val *pods = yyjson_obj_get(item, "podSelector");
         yyjson_val *namespaces = yyjson_obj_get(item, "namespaceSelector");
         address_set_add_block(&rule->addresses, pool, yyjson_obj_get(item, "ipBlock"));
@@ -94,7 +94,7 @@ static int read_ports(struct policy_rule *rule, yyjson_val *list, struct address
     return TT_OK;
 }
 
-static bool has_outside(const struct policy_rule *rule, enum policy_side side)
+static bool is_rule_cross_ns(const struct policy_rule *rule, enum policy_side side)
 {
     bool found = false;
     for (size_t i = 0; i < rule->peer_count; i++) {
@@ -124,7 +124,7 @@ static int read_side(struct network_policy *policy, enum policy_side side, yyjso
         yyjson_val *peers = yyjson_obj_get(item, side == POLICY_INGRESS ? "from" : "to");
         r = r != TT_OK ? r : read_peers(&rules[i], peers, pool, err);
         r = r != TT_OK ? r : read_ports(&rules[i], yyjson_obj_get(item, "ports"), pool, err);
-        policy->looks_outside |= r == TT_OK && has_outside(&rules[i], side);
+        policy->is_cross_ns |= r == TT_OK && is_rule_cross_ns(&rules[i], side);
     }
     policy->rule_count[side] = n;
     return r;
@@ -152,14 +152,14 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
 
 /* ---- pods ---- */
 
-void network_policy_enter(struct network_policy *policy, yyjson_val *labels, bool is_own)
+void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own)
 {
     for (size_t side = 0; side < POLICY_SIDES; side++) {
         for (size_t i = 0; i < policy->rule_count[side]; i++) {
             struct policy_rule *rule = &policy->rules[side][i];
             for (size_t j = 0; j < rule->peer_count; j++) {
                 struct peer *peer = &rule->peers[j];
-                peer->is_here = peer->namespaces != NULL
+                peer->matches_ns = peer->namespaces != NULL
                                     ? tt_label_selector_imatch(peer->namespaces, labels)
                                     : is_own;
             }
@@ -171,7 +171,7 @@ static bool is_peer(const struct policy_rule *rule, const struct policy_pod *pod
 {
     for (size_t i = 0; i < rule->peer_count; i++) {
         const struct peer *peer = &rule->peers[i];
-        if (peer->is_here &&
+        if (peer->matches_ns &&
             (peer->pods == NULL || tt_label_selector_imatch(peer->pods, pod->labels))) {
             return true;
         }
@@ -179,7 +179,7 @@ static bool is_peer(const struct policy_rule *rule, const struct policy_pod *pod
     return false;
 }
 
-static void see_named_port(struct policy_port *port, const struct policy_pod *pod,
+static void resolve_named_port(struct policy_port *port, const struct policy_pod *pod,
                            struct address_pool *pool)
 {
     int64_t number = pod_port(pod->view, port->name, port->protocol);
@@ -188,7 +188,7 @@ static void see_named_port(struct policy_port *port, const struct policy_pod *po
         i++;
     }
     if (number == 0 || i == NUMBERS_MAX) {
-        pool->is_cut |= number != 0;
+        pool->is_truncated |= number != 0;
         return;
     }
     port->number_count = i == port->number_count ? i + 1 : port->number_count;
@@ -197,17 +197,17 @@ static void see_named_port(struct policy_port *port, const struct policy_pod *po
                     (struct address_range){pod->address, pod->address});
 }
 
-static void see_ports(struct policy_rule *rule, const struct policy_pod *pod,
+static void resolve_ports(struct policy_rule *rule, const struct policy_pod *pod,
                       struct address_pool *pool)
 {
     for (size_t i = 0; i < rule->port_count; i++) {
         if (rule->ports[i].name.len > 0) {
-            see_named_port(&rule->ports[i], pod, pool);
+            resolve_named_port(&rule->ports[i], pod, pool);
         }
     }
 }
 
-bool network_policy_see(struct network_policy *policy, const struct policy_pod *pod,
+bool network_policy_add_pod(struct network_policy *policy, const struct policy_pod *pod,
                         struct address_pool *pool)
 {
     bool is_selected = pod->is_own && tt_label_selector_imatch(policy->pods, pod->labels);
@@ -220,7 +220,7 @@ bool network_policy_see(struct network_policy *policy, const struct policy_pod *
                                 (struct address_range){pod->address, pod->address});
             }
             if (side == POLICY_INGRESS ? is_selected : rule->is_for_all || is_other_side) {
-                see_ports(rule, pod, pool);
+                resolve_ports(rule, pod, pool);
             }
         }
     }
@@ -229,10 +229,10 @@ bool network_policy_see(struct network_policy *policy, const struct policy_pod *
 
 /* ---- writing ---- */
 
-bool policy_writer_take(struct policy_writer *writer, size_t size)
+bool policy_writer_reserve(struct policy_writer *writer, size_t size)
 {
     if (size > writer->left) {
-        writer->is_cut = true;
+        writer->is_truncated = true;
         return false;
     }
     writer->left -= size;
@@ -243,7 +243,7 @@ bool policy_writer_take(struct policy_writer *writer, size_t size)
 static yyjson_mut_val *write_addresses(struct address_set *set, struct policy_writer *writer)
 {
     yyjson_mut_val *list = yyjson_mut_arr(writer->doc);
-    address_set_join(set);
+    address_set_merge(set);
     for (size_t i = 0; list != NULL && i < set->count; i++) {
         char text[2 * TT_IPV4_TEXT_SIZE];
         char last[TT_IPV4_TEXT_SIZE];
@@ -253,7 +253,7 @@ static yyjson_mut_val *write_addresses(struct address_set *set, struct policy_wr
             tt_ipv4_format(set->all[i].last, last);
             (void)snprintf(text + size, sizeof text - size, "-%s", last); /* always fits */
         }
-        if (!policy_writer_take(writer, strlen(text) + 3)) {
+        if (!policy_writer_reserve(writer, strlen(text) + 3)) {
             break;
         }
         list = yyjson_mut_arr_add_strcpy(writer->doc, list, text) ? list : NULL;
@@ -266,7 +266,7 @@ static yyjson_mut_val *write_addresses(struct address_set *set, struct policy_wr
 static bool write_port(yyjson_mut_val *list, const struct policy_port *port,
                        struct port_number *named, struct policy_writer *writer)
 {
-    if (!policy_writer_take(writer, ENTRY_SIZE)) {
+    if (!policy_writer_reserve(writer, ENTRY_SIZE)) {
         return true;
     }
     yyjson_mut_val *pods = named != NULL ? write_addresses(&named->pods, writer) : NULL;
@@ -300,11 +300,11 @@ static yyjson_mut_val *write_ports(struct policy_rule *rule, struct policy_write
 
 static bool write_rule(yyjson_mut_val *list, struct policy_rule *rule, struct policy_writer *writer)
 {
-    if (!policy_writer_take(writer, ENTRY_SIZE)) {
+    if (!policy_writer_reserve(writer, ENTRY_SIZE)) {
         return true;
     }
-    struct address_range everybody = {0, UINT32_MAX};
-    struct address_set all = {.all = &everybody, .count = 1};
+    struct address_range any = {0, UINT32_MAX};
+    struct address_set all = {.all = &any, .count = 1};
     yyjson_mut_val *peers = write_addresses(rule->is_for_all ? &all : &rule->addresses, writer);
     yyjson_mut_val *ports = write_ports(rule, writer);
     if (peers != NULL && ports != NULL &&

@@ -27,8 +27,8 @@ enum {
     LEASE_SECONDS_DEFAULT = 10,
     EVICT_MAX = 100,
     TAINTS_MAX = 64,      /* per node; further taints are not enforced */
-    LOOK_AGAIN_MS = 5000, /* for an unhealthy node */
-    ASLEEP_MS = 30000,    /* a longer gap between passes: this server was suspended */
+    RECHECK_MS = 5000, /* for an unhealthy node */
+    SUSPENDED_MS = 30000,    /* a longer gap between passes: this server was suspended */
     MISSING_MS = 40000,
 };
 
@@ -36,28 +36,28 @@ struct node_controller {
     struct tt_controller base; /* first member */
     struct nodes *nodes;       /* owned; observed node health */
     struct tt_index *pods;     /* owned; node name to pod keys */
-    struct tt_map *calm; /* owned set of nodes without NoExecute taints */
-    uint64_t awake_ms;   /* monotonic time of the last pass; 0: none yet */
+    struct tt_map *untainted; /* owned set of nodes without NoExecute taints */
+    uint64_t last_pass_ms;   /* monotonic time of the last pass; 0: none yet */
 };
 
 /* A node's problem, which determines its lifecycle taint. */
-enum trouble { TROUBLE_NONE, TROUBLE_NOT_READY, TROUBLE_SILENT, TROUBLES };
-static const char *const taint_keys[TROUBLES] = {"", "node.kubernetes.io/not-ready",
+enum problem { PROBLEM_NONE, PROBLEM_NOT_READY, PROBLEM_UNREACHABLE, PROBLEM_COUNT };
+static const char *const taint_keys[PROBLEM_COUNT] = {"", "node.kubernetes.io/not-ready",
                                                  "node.kubernetes.io/unreachable"};
 
 struct taint {
     yyjson_val *value; /* in the Node */
     uint64_t age_ms;   /* how long this leader has enforced it */
-    bool is_ours;      /* one of taint_keys */
+    bool is_lifecycle;      /* one of taint_keys */
 };
-struct node_plan {
+struct node_pass {
     struct node_controller *self;    /* borrowed */
     struct tt_pass *pass;            /* borrowed */
     struct tt_view node;             /* item NULL: the Node is deleted */
     struct tt_str name;              /* borrowed; the key */
     struct taint taints[TAINTS_MAX]; /* those with effect NoExecute */
     size_t taint_count;
-    bool is_cut_off;                 /* lifecycle taints do not evict */
+    bool is_partitioned;                 /* lifecycle taints do not evict */
     size_t evicted;                  /* in this pass; at most EVICT_MAX */
     int result;                      /* the first error */
     struct tt_err *err;              /* borrowed; describes `result` */
@@ -72,35 +72,35 @@ static void requeue_after(struct tt_pass *pass, uint64_t wait_ms)
 
 /* ---- taints ---- */
 
-static enum trouble trouble_of(struct tt_str taint_key)
+static enum problem problem_of(struct tt_str taint_key)
 {
-    return tt_str_eq_c(taint_key, taint_keys[TROUBLE_NOT_READY]) ? TROUBLE_NOT_READY
-           : tt_str_eq_c(taint_key, taint_keys[TROUBLE_SILENT])  ? TROUBLE_SILENT
-                                                                 : TROUBLE_NONE;
+    return tt_str_eq_c(taint_key, taint_keys[PROBLEM_NOT_READY]) ? PROBLEM_NOT_READY
+           : tt_str_eq_c(taint_key, taint_keys[PROBLEM_UNREACHABLE])  ? PROBLEM_UNREACHABLE
+                                                                 : PROBLEM_NONE;
 }
 
 /* Returns the problem that the node's lifecycle taints indicate, and their timeAdded in
  * *ret_since_ms. */
-static enum trouble marked_trouble(const struct tt_view *node, uint64_t *ret_since_ms)
+static enum problem tainted_problem(const struct tt_view *node, uint64_t *ret_since_ms)
 {
-    enum trouble marked = TROUBLE_NONE;
+    enum problem tainted = PROBLEM_NONE;
     size_t index;
     size_t count;
     yyjson_val *taint;
     yyjson_arr_foreach(tt_json_get(node->root, "spec.taints"), index, count, taint)
     {
-        enum trouble trouble = trouble_of(tt_json_str_of(yyjson_obj_get(taint, "key")));
-        if (trouble > marked) {
-            marked = trouble;
+        enum problem problem = problem_of(tt_json_str_of(yyjson_obj_get(taint, "key")));
+        if (problem > tainted) {
+            tainted = problem;
             /* unchanged if absent */
             (void)tt_time_parse(tt_json_str_of(yyjson_obj_get(taint, "timeAdded")), ret_since_ms);
         }
     }
-    return marked;
+    return tainted;
 }
 
 /* Replaces the lifecycle taints with the one for `problem`. Returns false if the arena is full. */
-static bool put_taint(struct tt_object *object, enum trouble trouble, uint64_t now_ms)
+static bool put_taint(struct tt_object *object, enum problem problem, uint64_t now_ms)
 {
     char text[TT_TIME_TEXT_SIZE];
     struct tt_str now = tt_str(text, tt_time_format(now_ms, text));
@@ -113,36 +113,36 @@ static bool put_taint(struct tt_object *object, enum trouble trouble, uint64_t n
     }
     yyjson_mut_arr_iter it = yyjson_mut_arr_iter_with(taints);
     for (yyjson_mut_val *taint; (taint = yyjson_mut_arr_iter_next(&it)) != NULL;) {
-        if (trouble_of(tt_json_mut_get_str(taint, "key")) != TROUBLE_NONE) {
+        if (problem_of(tt_json_mut_get_str(taint, "key")) != PROBLEM_NONE) {
             tt_json_remove_item(&it);
         }
     }
-    if (trouble == TROUBLE_NONE) {
+    if (problem == PROBLEM_NONE) {
         return yyjson_mut_arr_size(taints) > 0 || tt_json_remove_path(object->root, "spec.taints");
     }
     return yyjson_mut_arr_append(
         taints, TT_JSON_BUILD(object->doc, "{key: %, effect: %, timeAdded: %}",
-                              TT_IN(taint_keys[trouble]), TT_IN("NoExecute"), TT_IN(now)));
+                              TT_IN(taint_keys[problem]), TT_IN("NoExecute"), TT_IN(now)));
 }
 
-static void note_mark(struct node_plan *plan, enum trouble trouble)
+static void report_problem(struct node_pass *rec, enum problem problem)
 {
-    if (trouble == TROUBLE_NONE) {
-        tt_pass_event(plan->pass, &plan->node, TT_EVENT_NORMAL, "NodeReady",
-                      "Node %.*s is ready again", TT_STR_ARG(plan->name));
+    if (problem == PROBLEM_NONE) {
+        tt_pass_event(rec->pass, &rec->node, TT_EVENT_NORMAL, "NodeReady",
+                      "Node %.*s is ready again", TT_STR_ARG(rec->name));
     } else {
-        tt_pass_event(plan->pass, &plan->node, TT_EVENT_WARNING, "NodeNotReady",
-                      "Node %.*s status is now: NodeNotReady, %s", TT_STR_ARG(plan->name),
-                      trouble == TROUBLE_SILENT ? "its agent stopped renewing its lease"
+        tt_pass_event(rec->pass, &rec->node, TT_EVENT_WARNING, "NodeNotReady",
+                      "Node %.*s status is now: NodeNotReady, %s", TT_STR_ARG(rec->name),
+                      problem == PROBLEM_UNREACHABLE ? "its agent stopped renewing its lease"
                                                 : "its container runtime does not respond");
     }
 }
 
-static int mark(struct node_plan *plan, enum trouble trouble, const struct tt_view *lease,
+static int update_taint(struct node_pass *rec, enum problem problem, const struct tt_view *lease,
                 struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->node, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->node, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -152,67 +152,67 @@ static int mark(struct node_plan *plan, enum trouble trouble, const struct tt_vi
         .reason = "NodeStatusUnknown",
         .message = TT_STR("The node's agent stopped renewing its lease.")};
     /* The agent sets every other state of the Ready condition. */
-    if (!put_taint(&object, trouble, plan->pass->now_ms) ||
-        (trouble == TROUBLE_SILENT &&
-         !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false))) {
+    if (!put_taint(&object, problem, rec->pass->now_ms) ||
+        (problem == PROBLEM_UNREACHABLE &&
+         !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false))) {
         return TT_FAIL(err, TT_ETOOLARGE, "taint node: memory limit exceeded");
     }
-    note_mark(plan, trouble);
-    r = tt_pass_replace(plan->pass, &plan->node, &object, err);
-    return r == TT_OK ? tt_pass_rely(plan->pass, lease, err) : r;
+    report_problem(rec, problem);
+    r = tt_pass_replace(rec->pass, &rec->node, &object, err);
+    return r == TT_OK ? tt_pass_rely(rec->pass, lease, err) : r;
 }
 
 /* ---- eviction ---- */
 
 /* Reads the node's NoExecute taints and their ages. */
-static void read_taints(struct node_plan *plan)
+static void read_taints(struct node_pass *rec)
 {
     uint64_t ids[TAINTS_MAX];
-    uint64_t now_ms = plan->pass->monotonic_ms;
-    uint64_t calm_ms = nodes_since_cut_off_ms(plan->self->nodes, now_ms);
+    uint64_t now_ms = rec->pass->monotonic_ms;
+    uint64_t stable_ms = nodes_since_partition_ms(rec->self->nodes, now_ms);
     size_t index;
     size_t count;
     yyjson_val *taint;
-    yyjson_arr_foreach(tt_json_get(plan->node.root, "spec.taints"), index, count, taint)
+    yyjson_arr_foreach(tt_json_get(rec->node.root, "spec.taints"), index, count, taint)
     {
         struct tt_str key = tt_json_str_of(yyjson_obj_get(taint, "key"));
-        if (plan->taint_count < TAINTS_MAX &&
+        if (rec->taint_count < TAINTS_MAX &&
             tt_str_eq(tt_json_str_of(yyjson_obj_get(taint, "effect")), TT_STR("NoExecute"))) {
-            ids[plan->taint_count] =
+            ids[rec->taint_count] =
                 tt_str_hash(key) ^ ~tt_str_hash(tt_json_str_of(yyjson_obj_get(taint, "value")));
-            plan->taints[plan->taint_count++] =
-                (struct taint){.value = taint, .is_ours = trouble_of(key) != TROUBLE_NONE};
+            rec->taints[rec->taint_count++] =
+                (struct taint){.value = taint, .is_lifecycle = problem_of(key) != PROBLEM_NONE};
         }
     }
-    nodes_keep_taints(plan->self->nodes, plan->name, ids, plan->taint_count);
-    for (size_t i = 0; i < plan->taint_count; i++) {
-        uint64_t age_ms = nodes_taint_age_ms(plan->self->nodes, plan->name, ids[i], now_ms);
-        plan->taints[i].age_ms = plan->taints[i].is_ours && calm_ms < age_ms ? calm_ms : age_ms;
+    nodes_keep_taints(rec->self->nodes, rec->name, ids, rec->taint_count);
+    for (size_t i = 0; i < rec->taint_count; i++) {
+        uint64_t age_ms = nodes_taint_age_ms(rec->self->nodes, rec->name, ids[i], now_ms);
+        rec->taints[i].age_ms = rec->taints[i].is_lifecycle && stable_ms < age_ms ? stable_ms : age_ms;
     }
 }
 
 /* Returns how long the pod has been bound, which caps the age of any taint for this pod. */
-static uint64_t bound_for_ms(const struct node_plan *plan, const struct tt_view *pod)
+static uint64_t bound_for_ms(const struct node_pass *rec, const struct tt_view *pod)
 {
     uint64_t since_ms = 0;
     if (!tt_view_condition_true(pod, "PodScheduled", &since_ms) || since_ms == 0) {
         (void)tt_time_parse(tt_view_str(pod, "metadata.creationTimestamp"), &since_ms);
     }
-    return plan->pass->now_ms > since_ms ? plan->pass->now_ms - since_ms : 0;
+    return rec->pass->now_ms > since_ms ? rec->pass->now_ms - since_ms : 0;
 }
 
-static bool may_stay(struct node_plan *plan, const struct tt_view *pod)
+static bool tolerates_taints(struct node_pass *rec, const struct tt_view *pod)
 {
-    uint64_t bound_ms = bound_for_ms(plan, pod);
-    for (size_t i = 0; i < plan->taint_count; i++) {
-        const struct taint *taint = &plan->taints[i];
+    uint64_t bound_ms = bound_for_ms(rec, pod);
+    for (size_t i = 0; i < rec->taint_count; i++) {
+        const struct taint *taint = &rec->taints[i];
         uint64_t tolerated_ms = 0;
         uint64_t age_ms = bound_ms < taint->age_ms ? bound_ms : taint->age_ms;
-        if (taint->is_ours && plan->is_cut_off) {
+        if (taint->is_lifecycle && rec->is_partitioned) {
             continue;
         }
         if (!pod_tolerates(pod, taint->value, &tolerated_ms)) {
-            tolerated_ms = taint->is_ours ? POD_TOLERATES_TROUBLE_MS : 0; /* the pod predates default tolerations */
+            tolerated_ms = taint->is_lifecycle ? POD_DEFAULT_TOLERATION_MS : 0; /* the pod predates default tolerations */
         }
         if (tolerated_ms == POD_TOLERATES_FOREVER) {
             continue;
@@ -220,30 +220,30 @@ static bool may_stay(struct node_plan *plan, const struct tt_view *pod)
         if (age_ms >= tolerated_ms) {
             return false;
         }
-        requeue_after(plan->pass, tolerated_ms - age_ms);
+        requeue_after(rec->pass, tolerated_ms - age_ms);
     }
     return true;
 }
 
-static int evict(struct node_plan *plan, const struct tt_view *pod, struct tt_err *err)
+static int evict(struct node_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
-    if (!tt_str_eq(tt_view_str(pod, "spec.nodeName"), plan->name)) {
+    if (!tt_str_eq(tt_view_str(pod, "spec.nodeName"), rec->name)) {
         return TT_OK;
     }
-    if (plan->evicted == EVICT_MAX) {
+    if (rec->evicted == EVICT_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more pods will be evicted in the next pass");
     }
-    if (plan->node.item == NULL) {
-        plan->evicted++;
-        return tt_pass_delete(plan->pass, pod, 0, err); /* no agent is left to stop it */
+    if (rec->node.item == NULL) {
+        rec->evicted++;
+        return tt_pass_delete(rec->pass, pod, 0, err); /* no agent is left to stop it */
     }
-    if (tt_view_is_deleting(pod) || may_stay(plan, pod)) {
+    if (tt_view_is_deleting(pod) || tolerates_taints(rec, pod)) {
         return TT_OK;
     }
-    int r = tt_pass_delete(plan->pass, pod, -1, err);
+    int r = tt_pass_delete(rec->pass, pod, -1, err);
     if (r == TT_OK) {
-        plan->evicted++;
-        tt_pass_event(plan->pass, pod, TT_EVENT_NORMAL, "TaintManagerEviction",
+        rec->evicted++;
+        tt_pass_event(rec->pass, pod, TT_EVENT_NORMAL, "TaintManagerEviction",
                       "Marking for deletion Pod %.*s/%.*s", TT_STR_ARG(pod->ref.ns),
                       TT_STR_ARG(pod->ref.name));
     }
@@ -252,113 +252,113 @@ static int evict(struct node_plan *plan, const struct tt_view *pod, struct tt_er
 
 static void visit_pod(void *ctx, struct tt_str key)
 {
-    struct node_plan *plan = ctx;
-    const struct tt_item *item = tt_version_get(plan->pass->version, key);
+    struct node_pass *rec = ctx;
+    const struct tt_item *item = tt_version_get(rec->pass->version, key);
     struct tt_view pod;
-    if (plan->result != TT_OK || item == NULL) {
+    if (rec->result != TT_OK || item == NULL) {
         return;
     }
-    plan->result = tt_pass_peek(plan->pass, item, &pod, plan->err);
-    if (plan->result == TT_OK) {
-        plan->result = evict(plan, &pod, plan->err);
+    rec->result = tt_pass_peek(rec->pass, item, &pod, rec->err);
+    if (rec->result == TT_OK) {
+        rec->result = evict(rec, &pod, rec->err);
     }
 }
 
-static int evict_all(struct node_plan *plan, struct tt_err *err)
+static int evict_all(struct node_pass *rec, struct tt_err *err)
 {
-    plan->err = err;
-    tt_index_each(plan->self->pods, plan->name, visit_pod, plan);
-    return plan->result;
+    rec->err = err;
+    tt_index_each(rec->self->pods, rec->name, visit_pod, rec);
+    return rec->result;
 }
 
 /* Records an Event that eviction is suspended, once per failure of the node. */
-static void tell_cut_off(struct node_plan *plan, const struct nodes_count *count)
+static void report_partition(struct node_pass *rec, const struct nodes_count *count)
 {
-    if (plan->is_cut_off && nodes_tell_cut_off(plan->self->nodes, plan->name)) {
+    if (rec->is_partitioned && nodes_should_report_partition(rec->self->nodes, rec->name)) {
         tt_pass_event(
-            plan->pass, &plan->node, TT_EVENT_WARNING, "EvictionStopped",
+            rec->pass, &rec->node, TT_EVENT_WARNING, "EvictionStopped",
             "%zu nodes failed together and %zu are healthy: the servers may be partitioned, so no pods are evicted. If this node will not return, delete it (kubectl delete node %.*s) to reschedule its pods",
-            count->fallen, count->well, TT_STR_ARG(plan->name));
+            count->unhealthy, count->healthy, TT_STR_ARG(rec->name));
     }
 }
 
 /* ---- one node ---- */
 
-static int plan_missing(struct node_plan *plan, struct tt_err *err)
+static int reconcile_missing(struct node_pass *rec, struct tt_err *err)
 {
-    uint64_t missing_ms = nodes_missing_ms(plan->self->nodes, plan->name, plan->pass->monotonic_ms);
+    uint64_t missing_ms = nodes_missing_ms(rec->self->nodes, rec->name, rec->pass->monotonic_ms);
     if (missing_ms < MISSING_MS) {
-        requeue_after(plan->pass, MISSING_MS - missing_ms);
+        requeue_after(rec->pass, MISSING_MS - missing_ms);
         return TT_OK;
     }
-    int r = evict_all(plan, err);
-    if (r == TT_OK && plan->evicted == 0) {
-        nodes_forget(plan->self->nodes, plan->name);
+    int r = evict_all(rec, err);
+    if (r == TT_OK && rec->evicted == 0) {
+        nodes_forget(rec->self->nodes, rec->name);
     }
     return r;
 }
 
-static enum trouble find_trouble(struct node_plan *plan, enum node_word word)
+static enum problem find_problem(struct node_pass *rec, enum node_liveness liveness)
 {
-    yyjson_val *ready = tt_view_condition(&plan->node, "Ready");
-    if (word == NODE_SILENT) {
-        return TROUBLE_SILENT;
+    yyjson_val *ready = tt_view_condition(&rec->node, "Ready");
+    if (liveness == NODE_UNREACHABLE) {
+        return PROBLEM_UNREACHABLE;
     }
     return tt_str_eq(tt_json_str_of(yyjson_obj_get(ready, "status")), TT_STR("False"))
-               ? TROUBLE_NOT_READY
-               : TROUBLE_NONE;
+               ? PROBLEM_NOT_READY
+               : PROBLEM_NONE;
 }
 
-static enum node_word listen(struct node_plan *plan, const struct tt_view *lease)
+static enum node_liveness check_lease(struct node_pass *rec, const struct tt_view *lease)
 {
     int64_t seconds = tt_view_i64(lease, "spec.leaseDurationSeconds", LEASE_SECONDS_DEFAULT);
     const struct node_lease row = {
         .revision = lease->item != NULL ? lease->item->mod_revision : 0,
         .duration_ms = (uint64_t)(seconds > 0 ? seconds : LEASE_SECONDS_DEFAULT) * 1000u};
     uint64_t left_ms;
-    enum node_word word =
-        nodes_listen(plan->self->nodes, plan->name, &row, plan->pass->monotonic_ms, &left_ms);
+    enum node_liveness liveness =
+        nodes_check_lease(rec->self->nodes, rec->name, &row, rec->pass->monotonic_ms, &left_ms);
     if (left_ms > 0) {
-        requeue_after(plan->pass, left_ms);
+        requeue_after(rec->pass, left_ms);
     }
-    return word;
+    return liveness;
 }
 
 /* Records the node's health and checks whether the servers may be partitioned instead. */
-static void take_stock(struct node_plan *plan, enum node_word word, enum trouble trouble,
+static void update_health(struct node_pass *rec, enum node_liveness liveness, enum problem problem,
                        uint64_t since_ms)
 {
-    struct nodes *nodes = plan->self->nodes;
-    uint64_t now_ms = plan->pass->monotonic_ms;
+    struct nodes *nodes = rec->self->nodes;
+    uint64_t now_ms = rec->pass->monotonic_ms;
     struct nodes_count count;
-    if (trouble != TROUBLE_NONE) {
-        nodes_fall(nodes, plan->name, since_ms);
-        plan->is_cut_off = nodes_are_cut_off(nodes, plan->name, now_ms, &count);
-        requeue_after(plan->pass, LOOK_AGAIN_MS);
-        if (word != NODE_UNHEARD) {
-            tell_cut_off(plan, &count);
+    if (problem != PROBLEM_NONE) {
+        nodes_set_unhealthy(nodes, rec->name, since_ms);
+        rec->is_partitioned = nodes_are_partitioned(nodes, rec->name, now_ms, &count);
+        requeue_after(rec->pass, RECHECK_MS);
+        if (liveness != NODE_UNCONFIRMED) {
+            report_partition(rec, &count);
         }
-    } else if (word == NODE_HEARD) {
-        nodes_rise(nodes, plan->name, now_ms);
+    } else if (liveness == NODE_ALIVE) {
+        nodes_set_healthy(nodes, rec->name, now_ms);
     }
 }
 
-static int plan_present(struct node_plan *plan, const struct tt_view *lease, struct tt_err *err)
+static int reconcile_present(struct node_pass *rec, const struct tt_view *lease, struct tt_err *err)
 {
-    uint64_t since_ms = plan->pass->now_ms;
-    enum node_word word = listen(plan, lease);
-    enum trouble marked = marked_trouble(&plan->node, &since_ms);
-    enum trouble trouble = word == NODE_UNHEARD ? marked : find_trouble(plan, word);
-    take_stock(plan, word, trouble, since_ms);
-    if (trouble != marked) {
-        return mark(plan, trouble, lease, err); /* this write enqueues the node again for eviction */
+    uint64_t since_ms = rec->pass->now_ms;
+    enum node_liveness liveness = check_lease(rec, lease);
+    enum problem tainted = tainted_problem(&rec->node, &since_ms);
+    enum problem problem = liveness == NODE_UNCONFIRMED ? tainted : find_problem(rec, liveness);
+    update_health(rec, liveness, problem, since_ms);
+    if (problem != tainted) {
+        return update_taint(rec, problem, lease, err); /* this write enqueues the node again for eviction */
     }
-    read_taints(plan);
-    int r = plan->taint_count > 0 && word != NODE_UNHEARD ? evict_all(plan, err) : TT_OK;
-    if (plan->evicted > 0 && (r == TT_OK || r == TT_EBUSY)) { /* abort if the node recovers meanwhile */
-        int relied = tt_pass_rely(plan->pass, &plan->node, err);
-        if (relied == TT_OK && word == NODE_SILENT) {
-            relied = tt_pass_rely(plan->pass, lease, err);
+    read_taints(rec);
+    int r = rec->taint_count > 0 && liveness != NODE_UNCONFIRMED ? evict_all(rec, err) : TT_OK;
+    if (rec->evicted > 0 && (r == TT_OK || r == TT_EBUSY)) { /* abort if the node recovers meanwhile */
+        int relied = tt_pass_rely(rec->pass, &rec->node, err);
+        if (relied == TT_OK && liveness == NODE_UNREACHABLE) {
+            relied = tt_pass_rely(rec->pass, lease, err);
         }
         r = relied != TT_OK ? relied : r;
     }
@@ -369,39 +369,39 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
                           struct tt_err *err)
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
-    struct node_plan plan = {.self = self, .pass = pass, .name = key};
+    struct node_pass rec = {.self = self, .pass = pass, .name = key};
     const struct tt_object_ref node = {.resource = TT_STR("nodes"), .name = key};
     const struct tt_object_ref lease_ref = {.group = TT_STR("coordination.k8s.io"),
                                             .resource = TT_STR("leases"),
                                             .ns = TT_STR("kube-node-lease"),
                                             .name = key};
     struct tt_view lease;
-    if (pass->monotonic_ms - self->awake_ms > ASLEEP_MS) {
+    if (pass->monotonic_ms - self->last_pass_ms > SUSPENDED_MS) {
         nodes_free(self->nodes);
         self->nodes = nodes_new(NODES_MAX);
     }
-    self->awake_ms = pass->monotonic_ms;
-    int r = tt_pass_get(pass, &node, &plan.node, err);
+    self->last_pass_ms = pass->monotonic_ms;
+    int r = tt_pass_get(pass, &node, &rec.node, err);
     if (r == TT_OK) {
         r = tt_pass_get(pass, &lease_ref, &lease, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    return plan.node.item == NULL ? plan_missing(&plan, err) : plan_present(&plan, &lease, err);
+    return rec.node.item == NULL ? reconcile_missing(&rec, err) : reconcile_present(&rec, &lease, err);
 }
 
 /* ---- observing ---- */
 
 /* Enqueues the node and tracks whether it has NoExecute taints. Binding a pod to an untainted node
  * needs no pass. A node that does not fit in the set counts as tainted. */
-static void see_node(struct node_controller *self, const struct tt_change *change,
+static void track_node(struct node_controller *self, const struct tt_change *change,
                      struct tt_str name, struct tt_observer *observer)
 {
-    bool is_calm =
-        change->item != NULL && !tt_observe_mentions(observer, change->item, "NoExecute");
-    if (!is_calm || tt_map_set(self->calm, name, self, NULL) != TT_OK) {
-        (void)tt_map_remove(self->calm, name); /* may be absent */
+    bool is_untainted =
+        change->item != NULL && !tt_observe_contains(observer, change->item, "NoExecute");
+    if (!is_untainted || tt_map_set(self->untainted, name, self, NULL) != TT_OK) {
+        (void)tt_map_remove(self->untainted, name); /* may be absent */
     }
     tt_observe_add(observer, name, 0);
 }
@@ -422,7 +422,7 @@ static void observe_pod(struct node_controller *self, const struct tt_change *ch
     if (now.len > 0) {
         tt_index_add(self->pods, now, change->item->key);
     }
-    if (now.len > 0 && tt_map_get(self->calm, now) == NULL) {
+    if (now.len > 0 && tt_map_get(self->untainted, now) == NULL) {
         tt_observe_add(observer, now, 0);
     }
 }
@@ -432,7 +432,7 @@ static void observe_node(struct tt_controller *base, const struct tt_change *cha
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
     if (ref->group.len == 0 && tt_str_eq(ref->resource, TT_STR("nodes"))) {
-        see_node(self, change, ref->name, observer);
+        track_node(self, change, ref->name, observer);
     } else if (tt_str_eq(ref->resource, TT_STR("leases")) &&
                tt_str_eq(ref->ns, TT_STR("kube-node-lease"))) {
         tt_observe_add(observer, ref->name, 0);
@@ -441,27 +441,27 @@ static void observe_node(struct tt_controller *base, const struct tt_change *cha
     }
 }
 
-static void drop_seen(struct node_controller *self)
+static void free_caches(struct node_controller *self)
 {
     nodes_free(self->nodes);
     tt_index_free(self->pods);
-    tt_map_free(self->calm);
+    tt_map_free(self->untainted);
 }
 
 static void reset_node(struct tt_controller *base)
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
-    drop_seen(self);
+    free_caches(self);
     self->nodes = nodes_new(NODES_MAX);
     self->pods = tt_index_new("pods by node", PODS_MAX);
-    self->calm = tt_map_new(NODES_MAX, NULL);
-    self->awake_ms = 0;
+    self->untainted = tt_map_new(NODES_MAX, NULL);
+    self->last_pass_ms = 0;
 }
 
 static void free_node(struct tt_controller *base)
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
-    drop_seen(self);
+    free_caches(self);
     tt_free(self);
 }
 

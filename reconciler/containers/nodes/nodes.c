@@ -9,29 +9,29 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { TAINTS_MAX = 16, FALL_TOGETHER_MS = 10 * 60 * 1000 };
+enum { TAINTS_MAX = 16, FAILURE_WINDOW_MS = 10 * 60 * 1000 };
 
-struct taint_seen {
+struct taint_record {
     uint64_t id;
     uint64_t seen_ms; /* monotonic; first observed by this leader */
 };
-enum footing { FOOTING_UNKNOWN, FOOTING_WELL, FOOTING_FALLEN };
-struct node_seen {
+enum health { HEALTH_UNKNOWN, HEALTH_OK, HEALTH_FAILED };
+struct node_record {
     uint64_t revision;                    /* of the lease */
     uint64_t seen_ms;                     /* monotonic; when that revision was first observed */
     bool is_watched;                      /* revision and seen_ms are set */
-    bool is_heard;                        /* the lease was renewed under this leader */
-    enum footing footing;                 /* as last set by the controller */
-    uint64_t fallen_ms;                   /* wall time of the failure */
-    bool is_told;                         /* the partition was reported for this failure */
+    bool is_renewed;                        /* the lease was renewed under this leader */
+    enum health health;                 /* as last set by the controller */
+    uint64_t failed_ms;                   /* wall time of the failure */
+    bool is_reported;                         /* the partition was reported for this failure */
     uint64_t missing_ms;                  /* monotonic; first found missing; 0: it exists */
-    struct taint_seen taints[TAINTS_MAX]; /* further taints always have age 0 */
+    struct taint_record taints[TAINTS_MAX]; /* further taints always have age 0 */
     size_t taint_count;
 };
 struct nodes {
     struct tt_map *by_name; /* owned; name to struct node_record */
-    size_t well;            /* nodes with HEALTH_OK */
-    uint64_t cut_off_ms;    /* monotonic; last detected partition; 0: never */
+    size_t healthy;            /* nodes with HEALTH_OK */
+    uint64_t partition_ms;    /* monotonic; last detected partition; 0: never */
 };
 
 struct nodes *nodes_new(size_t count_max)
@@ -51,158 +51,158 @@ void nodes_free(struct nodes *nodes)
 
 /* Returns the node's record, creating it if necessary. Returns NULL if the node limit is
  * reached. */
-static struct node_seen *seen_of(struct nodes *nodes, struct tt_str name)
+static struct node_record *record_of(struct nodes *nodes, struct tt_str name)
 {
-    struct node_seen *seen = tt_map_get(nodes->by_name, name);
-    if (seen == NULL) {
-        seen = TT_NEW(struct node_seen);
-        if (tt_map_set(nodes->by_name, name, seen, NULL) != TT_OK) {
-            tt_free(seen);
+    struct node_record *record = tt_map_get(nodes->by_name, name);
+    if (record == NULL) {
+        record = TT_NEW(struct node_record);
+        if (tt_map_set(nodes->by_name, name, record, NULL) != TT_OK) {
+            tt_free(record);
             return NULL;
         }
     }
-    return seen;
+    return record;
 }
 
-static void set_footing(struct nodes *nodes, struct node_seen *seen, enum footing footing)
+static void set_health(struct nodes *nodes, struct node_record *record, enum health health)
 {
-    nodes->well -= seen->footing == FOOTING_WELL ? 1 : 0;
-    nodes->well += footing == FOOTING_WELL ? 1 : 0;
-    seen->footing = footing;
+    nodes->healthy -= record->health == HEALTH_OK ? 1 : 0;
+    nodes->healthy += health == HEALTH_OK ? 1 : 0;
+    record->health = health;
 }
 
 void nodes_forget(struct nodes *nodes, struct tt_str name)
 {
-    struct node_seen *seen = tt_map_get(nodes->by_name, name);
-    if (seen != NULL) {
-        set_footing(nodes, seen, FOOTING_UNKNOWN);
+    struct node_record *record = tt_map_get(nodes->by_name, name);
+    if (record != NULL) {
+        set_health(nodes, record, HEALTH_UNKNOWN);
         (void)tt_map_remove(nodes->by_name, name); /* found above */
     }
 }
 
-enum node_word nodes_listen(struct nodes *nodes, struct tt_str name, const struct node_lease *lease,
+enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name, const struct node_lease *lease,
                             uint64_t now_ms, uint64_t *ret_left_ms)
 {
-    struct node_seen *seen = seen_of(nodes, name);
+    struct node_record *record = record_of(nodes, name);
     *ret_left_ms = lease->duration_ms;
-    if (seen == NULL) {
-        return NODE_UNHEARD;
+    if (record == NULL) {
+        return NODE_UNCONFIRMED;
     }
-    seen->missing_ms = 0;
-    if (!seen->is_watched || lease->revision > seen->revision) {
-        seen->is_heard = seen->is_watched;
-        seen->is_watched = true;
-        seen->revision = lease->revision;
-        seen->seen_ms = now_ms;
+    record->missing_ms = 0;
+    if (!record->is_watched || lease->revision > record->revision) {
+        record->is_renewed = record->is_watched;
+        record->is_watched = true;
+        record->revision = lease->revision;
+        record->seen_ms = now_ms;
     }
-    uint64_t age_ms = now_ms - seen->seen_ms;
+    uint64_t age_ms = now_ms - record->seen_ms;
     *ret_left_ms = age_ms < lease->duration_ms ? lease->duration_ms - age_ms : 0;
     if (*ret_left_ms == 0) {
-        return NODE_SILENT;
+        return NODE_UNREACHABLE;
     }
-    return seen->is_heard ? NODE_HEARD : NODE_UNHEARD;
+    return record->is_renewed ? NODE_ALIVE : NODE_UNCONFIRMED;
 }
 
-void nodes_fall(struct nodes *nodes, struct tt_str name, uint64_t since_ms)
+void nodes_set_unhealthy(struct nodes *nodes, struct tt_str name, uint64_t since_ms)
 {
-    struct node_seen *seen = seen_of(nodes, name);
-    if (seen != NULL) {
-        seen->is_told &= seen->footing == FOOTING_FALLEN;
-        seen->fallen_ms = since_ms;
-        set_footing(nodes, seen, FOOTING_FALLEN);
+    struct node_record *record = record_of(nodes, name);
+    if (record != NULL) {
+        record->is_reported &= record->health == HEALTH_FAILED;
+        record->failed_ms = since_ms;
+        set_health(nodes, record, HEALTH_FAILED);
     }
 }
 
-void nodes_rise(struct nodes *nodes, struct tt_str name, uint64_t now_ms)
+void nodes_set_healthy(struct nodes *nodes, struct tt_str name, uint64_t now_ms)
 {
-    struct node_seen *seen = seen_of(nodes, name);
+    struct node_record *record = record_of(nodes, name);
     struct nodes_count count;
-    if (seen == NULL) {
+    if (record == NULL) {
         return;
     }
-    if (seen->footing == FOOTING_FALLEN) { /* records that the partition lasted until now */
-        (void)nodes_are_cut_off(nodes, name, now_ms, &count);
+    if (record->health == HEALTH_FAILED) { /* records that the partition lasted until now */
+        (void)nodes_are_partitioned(nodes, name, now_ms, &count);
     }
-    set_footing(nodes, seen, FOOTING_WELL);
+    set_health(nodes, record, HEALTH_OK);
 }
 
-bool nodes_are_cut_off(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
+bool nodes_are_partitioned(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
                        struct nodes_count *ret_count)
 {
-    const struct node_seen *node = tt_map_get(nodes->by_name, name);
+    const struct node_record *node = tt_map_get(nodes->by_name, name);
     struct tt_str key;
     void *value;
-    *ret_count = (struct nodes_count){.well = nodes->well};
+    *ret_count = (struct nodes_count){.healthy = nodes->healthy};
     for (size_t i = 0; node != NULL && tt_map_next(nodes->by_name, &i, &key, &value);) {
-        const struct node_seen *other = value;
-        uint64_t apart_ms = other->fallen_ms > node->fallen_ms ? other->fallen_ms - node->fallen_ms
-                                                               : node->fallen_ms - other->fallen_ms;
-        ret_count->fallen +=
-            other->footing == FOOTING_FALLEN && apart_ms <= FALL_TOGETHER_MS ? 1 : 0;
+        const struct node_record *other = value;
+        uint64_t apart_ms = other->failed_ms > node->failed_ms ? other->failed_ms - node->failed_ms
+                                                               : node->failed_ms - other->failed_ms;
+        ret_count->unhealthy +=
+            other->health == HEALTH_FAILED && apart_ms <= FAILURE_WINDOW_MS ? 1 : 0;
     }
-    bool cut_off = ret_count->fallen > ret_count->well;
-    nodes->cut_off_ms = cut_off ? now_ms : nodes->cut_off_ms;
-    return cut_off;
+    bool is_partitioned = ret_count->unhealthy > ret_count->healthy;
+    nodes->partition_ms = is_partitioned ? now_ms : nodes->partition_ms;
+    return is_partitioned;
 }
 
-uint64_t nodes_since_cut_off_ms(const struct nodes *nodes, uint64_t now_ms)
+uint64_t nodes_since_partition_ms(const struct nodes *nodes, uint64_t now_ms)
 {
-    return nodes->cut_off_ms != 0 ? now_ms - nodes->cut_off_ms : UINT64_MAX;
+    return nodes->partition_ms != 0 ? now_ms - nodes->partition_ms : UINT64_MAX;
 }
 
-bool nodes_tell_cut_off(struct nodes *nodes, struct tt_str name)
+bool nodes_should_report_partition(struct nodes *nodes, struct tt_str name)
 {
-    struct node_seen *seen = seen_of(nodes, name);
-    bool first = seen != NULL && !seen->is_told;
+    struct node_record *record = record_of(nodes, name);
+    bool first = record != NULL && !record->is_reported;
     if (first) {
-        seen->is_told = true;
+        record->is_reported = true;
     }
     return first;
 }
 
 void nodes_keep_taints(struct nodes *nodes, struct tt_str name, const uint64_t *ids, size_t count)
 {
-    struct node_seen *seen = seen_of(nodes, name);
+    struct node_record *record = record_of(nodes, name);
     size_t kept = 0;
-    for (size_t i = 0; seen != NULL && i < seen->taint_count; i++) {
+    for (size_t i = 0; record != NULL && i < record->taint_count; i++) {
         for (size_t k = 0; k < count; k++) {
-            if (seen->taints[i].id == ids[k]) {
-                seen->taints[kept++] = seen->taints[i];
+            if (record->taints[i].id == ids[k]) {
+                record->taints[kept++] = record->taints[i];
                 break;
             }
         }
     }
-    if (seen != NULL) {
-        seen->taint_count = kept;
+    if (record != NULL) {
+        record->taint_count = kept;
     }
 }
 
 uint64_t nodes_taint_age_ms(struct nodes *nodes, struct tt_str name, uint64_t id, uint64_t now_ms)
 {
-    struct node_seen *seen = seen_of(nodes, name);
-    if (seen == NULL) {
+    struct node_record *record = record_of(nodes, name);
+    if (record == NULL) {
         return 0;
     }
-    for (size_t i = 0; i < seen->taint_count; i++) {
-        if (seen->taints[i].id == id) {
-            return now_ms - seen->taints[i].seen_ms;
+    for (size_t i = 0; i < record->taint_count; i++) {
+        if (record->taints[i].id == id) {
+            return now_ms - record->taints[i].seen_ms;
         }
     }
-    if (seen->taint_count < TAINTS_MAX) {
-        seen->taints[seen->taint_count++] = (struct taint_seen){id, now_ms};
+    if (record->taint_count < TAINTS_MAX) {
+        record->taints[record->taint_count++] = (struct taint_record){id, now_ms};
     }
     return 0;
 }
 
 uint64_t nodes_missing_ms(struct nodes *nodes, struct tt_str name, uint64_t now_ms)
 {
-    struct node_seen *seen = seen_of(nodes, name);
-    if (seen == NULL) {
+    struct node_record *record = record_of(nodes, name);
+    if (record == NULL) {
         return 0;
     }
-    set_footing(nodes, seen, FOOTING_UNKNOWN);
-    if (seen->missing_ms == 0) {
-        *seen = (struct node_seen){.missing_ms = now_ms}; /* a recreated node starts without history */
+    set_health(nodes, record, HEALTH_UNKNOWN);
+    if (record->missing_ms == 0) {
+        *record = (struct node_record){.missing_ms = now_ms}; /* a recreated node starts without history */
     }
-    return now_ms - seen->missing_ms;
+    return now_ms - record->missing_ms;
 }

@@ -18,10 +18,10 @@ struct nodes *nodes_new(size_t count_max);
 void nodes_free(struct nodes *nodes); /* accepts NULL */
 void nodes_forget(struct nodes *nodes, struct tt_str name);
 
-enum node_word {
-    NODE_UNHEARD, /* no heartbeat under this leader, and no expiry yet */
-    NODE_HEARD,
-    NODE_SILENT,
+enum node_liveness {
+    NODE_UNCONFIRMED, /* no heartbeat under this leader, and no expiry yet */
+    NODE_ALIVE,
+    NODE_UNREACHABLE,
 };
 /* A node's lease in the current store version. */
 struct node_lease {
@@ -30,25 +30,25 @@ struct node_lease {
 };
 /* Records the node's lease and returns its liveness. *ret_left_ms is the time until the lease
  * expires, or 0 for NODE_UNREACHABLE. */
-enum node_word nodes_listen(struct nodes *nodes, struct tt_str name, const struct node_lease *lease,
+enum node_liveness nodes_check_lease(struct nodes *nodes, struct tt_str name, const struct node_lease *lease,
                             uint64_t now_ms, uint64_t *ret_left_ms);
 
 /* Record that the node has been unreachable or not ready since the wall time since_ms, or that it
  * is healthy. Until either is called, the node counts as neither. */
-void nodes_fall(struct nodes *nodes, struct tt_str name, uint64_t since_ms);
-void nodes_rise(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
+void nodes_set_unhealthy(struct nodes *nodes, struct tt_str name, uint64_t since_ms);
+void nodes_set_healthy(struct nodes *nodes, struct tt_str name, uint64_t now_ms);
 struct nodes_count {
-    size_t fallen; /* within ten minutes of this node, including it */
-    size_t well;   /* among all nodes */
+    size_t unhealthy; /* within ten minutes of this node, including it */
+    size_t healthy;   /* among all nodes */
 };
 /* Reports whether more nodes failed together with this one than are healthy. */
-bool nodes_are_cut_off(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
+bool nodes_are_partitioned(struct nodes *nodes, struct tt_str name, uint64_t now_ms,
                        struct nodes_count *ret_count);
 /* Returns true on the first call after the node failed, so that the partition is reported once. */
-bool nodes_tell_cut_off(struct nodes *nodes, struct tt_str name);
+bool nodes_should_report_partition(struct nodes *nodes, struct tt_str name);
 
 /* Returns the time since a partition was last detected, or UINT64_MAX if none was. */
-uint64_t nodes_since_cut_off_ms(const struct nodes *nodes, uint64_t now_ms);
+uint64_t nodes_since_partition_ms(const struct nodes *nodes, uint64_t now_ms);
 
 /* nodes_keep_taints forgets all taints except `ids`. nodes_taint_age_ms returns how long this
  * leader has observed a taint on the node. An id is a hash of the taint. */

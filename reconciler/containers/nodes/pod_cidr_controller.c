@@ -6,21 +6,21 @@
 #include "base/cidr.h"
 #include "reconciler/containers/containers.h"
 
-enum { NODE_BITS = 24, RANGES_MAX = 1 << 16, GIVEN_MAX = 64, ROW_MAX = 256 };
+enum { NODE_BITS = 24, RANGES_MAX = 1 << 16, ASSIGN_MAX = 64, ROW_MAX = 256 };
 #define TABLE "network"
 #define ROW   "pod-ranges"
 
-struct range_controller {
+struct cidr_controller {
     struct tt_controller base; /* first member */
     struct tt_cidr all;        /* the cluster CIDR */
 };
-struct range_plan {
-    struct range_controller *self;            /* borrowed */
+struct cidr_pass {
+    struct cidr_controller *self;            /* borrowed */
     struct tt_pass *pass;                     /* borrowed */
     uint8_t *taken;                           /* one byte for each range, in the arena */
     size_t count;                             /* number of ranges */
-    const struct tt_item *wanting[GIVEN_MAX]; /* Nodes without a range */
-    size_t wanting_count;                     /* further Nodes wait for the next pass */
+    const struct tt_item *pending[ASSIGN_MAX]; /* Nodes without a range */
+    size_t pending_count;                     /* further Nodes wait for the next pass */
 };
 
 static struct tt_str range_of(const struct tt_view *node)
@@ -30,14 +30,14 @@ static struct tt_str range_of(const struct tt_view *node)
 
 static int visit(void *ctx, const struct tt_view *node, struct tt_err *err)
 {
-    struct range_plan *plan = ctx;
-    struct tt_cidr all = plan->self->all;
+    struct cidr_pass *rec = ctx;
+    struct tt_cidr all = rec->self->all;
     struct tt_cidr used;
     struct tt_str text = range_of(node);
     (void)err; /* cannot fail */
     if (text.len == 0) {
-        if (plan->wanting_count < GIVEN_MAX && !tt_view_is_deleting(node)) {
-            plan->wanting[plan->wanting_count++] = node->item;
+        if (rec->pending_count < ASSIGN_MAX && !tt_view_is_deleting(node)) {
+            rec->pending[rec->pending_count++] = node->item;
         }
         return TT_OK;
     }
@@ -46,20 +46,20 @@ static int visit(void *ctx, const struct tt_view *node, struct tt_err *err)
     }
     uint64_t first = used.first > all.first ? (used.first - all.first) >> (32 - NODE_BITS) : 0;
     uint64_t last = (used.first + (tt_cidr_count(used) - 1) - all.first) >> (32 - NODE_BITS);
-    for (uint64_t i = first; i <= last && i < plan->count; i++) {
-        plan->taken[i] = 1;
+    for (uint64_t i = first; i <= last && i < rec->count; i++) {
+        rec->taken[i] = 1;
     }
     return TT_OK;
 }
 
-static int give(struct range_plan *plan, const struct tt_view *node, size_t place,
+static int assign(struct cidr_pass *rec, const struct tt_view *node, size_t next,
                 struct tt_err *err)
 {
     struct tt_object object;
     char text[TT_CIDR_TEXT_SIZE];
-    uint32_t first = plan->self->all.first + ((uint32_t)place << (32 - NODE_BITS));
+    uint32_t first = rec->self->all.first + ((uint32_t)next << (32 - NODE_BITS));
     tt_cidr_format((struct tt_cidr){first, NODE_BITS}, text);
-    int r = tt_pass_edit(plan->pass, node, &object, err);
+    int r = tt_pass_edit(rec->pass, node, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -69,82 +69,82 @@ static int give(struct range_plan *plan, const struct tt_view *node, size_t plac
         !tt_json_set(object.doc, object.root, "spec.podCIDRs", list)) {
         return TT_FAIL(err, TT_ETOOLARGE, "set the node's podCIDR: memory limit exceeded");
     }
-    return tt_pass_replace(plan->pass, node, &object, err);
+    return tt_pass_replace(rec->pass, node, &object, err);
 }
 
-static int read_start(struct range_plan *plan, size_t *ret_start, struct tt_err *err)
+static int read_start(struct cidr_pass *rec, size_t *ret_start, struct tt_err *err)
 {
     const struct tt_item *row = NULL;
     yyjson_doc *doc = NULL;
-    int r = tt_pass_row(plan->pass, TT_STR(TABLE), TT_STR(ROW), &row, err);
+    int r = tt_pass_row(rec->pass, TT_STR(TABLE), TT_STR(ROW), &row, err);
     if (r == TT_OK && row != NULL) {
-        r = tt_json_read(plan->pass->arena, row->value.bytes, &doc, err);
+        r = tt_json_read(rec->pass->arena, row->value.bytes, &doc, err);
     }
     int64_t next = r == TT_OK ? tt_json_get_i64(yyjson_doc_get_root(doc), "next", 0) : 0;
-    *ret_start = next > 0 && (uint64_t)next < plan->count ? (size_t)next : 0;
+    *ret_start = next > 0 && (uint64_t)next < rec->count ? (size_t)next : 0;
     return r;
 }
 
-static int write_start(struct range_plan *plan, size_t start, struct tt_err *err)
+static int write_start(struct cidr_pass *rec, size_t start, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, ROW_MAX);
     tt_buf_printf(&text, "{\"next\":%zu}", start);
-    return tt_pass_put_row(plan->pass, TT_STR(TABLE), TT_STR(ROW), &text, err);
+    return tt_pass_put_row(rec->pass, TT_STR(TABLE), TT_STR(ROW), &text, err);
 }
 
-static void tell_full(struct range_plan *plan, const struct tt_view *node)
+static void report_exhausted(struct cidr_pass *rec, const struct tt_view *node)
 {
     char text[TT_CIDR_TEXT_SIZE];
-    tt_cidr_format(plan->self->all, text);
-    tt_pass_event(plan->pass, node, TT_EVENT_WARNING, "CIDRNotAvailable",
+    tt_cidr_format(rec->self->all, text);
+    tt_pass_event(rec->pass, node, TT_EVENT_WARNING, "CIDRNotAvailable",
                   "The cluster's pod CIDR %s is fully allocated: only host-network pods can run on this node",
                   text);
 }
 
 /* Assigns free ranges to the pending Nodes, starting at index `start`. */
-static int give_all(struct range_plan *plan, size_t start, struct tt_err *err)
+static int assign_all(struct cidr_pass *rec, size_t start, struct tt_err *err)
 {
-    size_t place = start;
-    size_t looked = 0;
+    size_t next = start;
+    size_t scanned = 0;
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < plan->wanting_count; i++) {
+    for (size_t i = 0; r == TT_OK && i < rec->pending_count; i++) {
         struct tt_view node;
-        r = tt_pass_view(plan->pass, plan->wanting[i], &node, err);
-        while (looked < plan->count && plan->taken[place] != 0) {
-            place = (place + 1) % plan->count;
-            looked++;
+        r = tt_pass_view(rec->pass, rec->pending[i], &node, err);
+        while (scanned < rec->count && rec->taken[next] != 0) {
+            next = (next + 1) % rec->count;
+            scanned++;
         }
-        if (r == TT_OK && looked == plan->count) {
-            tell_full(plan, &node);
+        if (r == TT_OK && scanned == rec->count) {
+            report_exhausted(rec, &node);
         } else if (r == TT_OK) {
-            r = give(plan, &node, place, err);
-            plan->taken[place] = 1;
+            r = assign(rec, &node, next, err);
+            rec->taken[next] = 1;
         }
     }
-    return r == TT_OK && plan->pass->write_count > 0
-               ? write_start(plan, (place + 1) % plan->count, err)
+    return r == TT_OK && rec->pass->write_count > 0
+               ? write_start(rec, (next + 1) % rec->count, err)
                : r;
 }
 
 static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                             struct tt_err *err)
 {
-    struct range_controller *self = TT_CONTAINER_OF(base, struct range_controller, base);
+    struct cidr_controller *self = TT_CONTAINER_OF(base, struct cidr_controller, base);
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
-    struct range_plan plan = {
+    struct cidr_pass rec = {
         .self = self, .pass = pass, .count = tt_cidr_count(self->all) >> (32 - NODE_BITS)};
     size_t start = 0;
     (void)key; /* there is only one key */
-    plan.taken = tt_arena_alloc(pass->arena, plan.count);
-    if (plan.taken == NULL) {
+    rec.taken = tt_arena_alloc(pass->arena, rec.count);
+    if (rec.taken == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "allocate a podCIDR: memory limit exceeded");
     }
-    memset(plan.taken, 0, plan.count);
-    int r = tt_pass_each(pass, &nodes, visit, &plan, err);
-    r = r != TT_OK ? r : read_start(&plan, &start, err);
-    r = r != TT_OK ? r : give_all(&plan, start, err);
-    if (r == TT_OK && plan.wanting_count == GIVEN_MAX && pass->write_count > 0) {
+    memset(rec.taken, 0, rec.count);
+    int r = tt_pass_each(pass, &nodes, visit, &rec, err);
+    r = r != TT_OK ? r : read_start(&rec, &start, err);
+    r = r != TT_OK ? r : assign_all(&rec, start, err);
+    if (r == TT_OK && rec.pending_count == ASSIGN_MAX && pass->write_count > 0) {
         return TT_FAIL(err, TT_EBUSY, "more nodes will get a podCIDR in the next pass");
     }
     return r;
@@ -171,7 +171,7 @@ static const struct tt_controller declaration = {
 struct tt_controller *tt_pod_cidr_controller_new(struct tt_cidr all)
 {
     TT_ASSERT(tt_cidr_count(all) >> (32 - NODE_BITS) <= RANGES_MAX && all.bits <= NODE_BITS);
-    struct range_controller *self = TT_NEW(struct range_controller);
+    struct cidr_controller *self = TT_NEW(struct cidr_controller);
     tt_controller_init(&self->base, &declaration);
     self->all = all;
     return &self->base;

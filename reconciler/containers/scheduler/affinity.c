@@ -17,20 +17,20 @@ static bool has(yyjson_val *values, struct tt_str text)
 }
 
 /* Evaluates a requirement against the value of a label or field, which is TT_STR_NONE if absent. */
-static bool holds(yyjson_val *requirement, struct tt_str present)
+static bool requirement_matches(yyjson_val *requirement, struct tt_str present)
 {
     struct tt_str relation = tt_json_get_str(requirement, "operator");
     yyjson_val *values = yyjson_obj_get(requirement, "values");
-    bool is_there = present.ptr != NULL;
+    bool exists = present.ptr != NULL;
     int64_t left, right;
     if (tt_str_eq_c(relation, "In")) {
-        return is_there && has(values, present);
+        return exists && has(values, present);
     }
     if (tt_str_eq_c(relation, "NotIn")) {
-        return !is_there || !has(values, present);
+        return !exists || !has(values, present);
     }
     if (tt_str_eq_c(relation, "Exists") || tt_str_eq_c(relation, "DoesNotExist")) {
-        return is_there == tt_str_eq_c(relation, "Exists");
+        return exists == tt_str_eq_c(relation, "Exists");
     }
     bool is_greater = tt_str_eq_c(relation, "Gt");
     return (is_greater || tt_str_eq_c(relation, "Lt")) && tt_str_to_i64(present, &left) &&
@@ -44,7 +44,7 @@ static struct tt_str label_of(yyjson_val *node, struct tt_str key)
     return tt_json_str_of(yyjson_obj_getn(labels, key.ptr != NULL ? key.ptr : "", key.len));
 }
 
-static bool term_holds(yyjson_val *term, yyjson_val *node)
+static bool term_matches(yyjson_val *term, yyjson_val *node)
 {
     yyjson_val *expressions = yyjson_obj_get(term, "matchExpressions"), *requirement;
     yyjson_val *fields = yyjson_obj_get(term, "matchFields");
@@ -52,12 +52,12 @@ static bool term_holds(yyjson_val *term, yyjson_val *node)
     size_t i, n;
     yyjson_arr_foreach(expressions, i, n, requirement)
     {
-        all = all && holds(requirement, label_of(node, tt_json_get_str(requirement, "key")));
+        all = all && requirement_matches(requirement, label_of(node, tt_json_get_str(requirement, "key")));
     }
     yyjson_arr_foreach(fields, i, n, requirement)
     {
         all = all && tt_str_eq_c(tt_json_get_str(requirement, "key"), "metadata.name") &&
-              holds(requirement, tt_json_get_str(node, "metadata.name"));
+              requirement_matches(requirement, tt_json_get_str(node, "metadata.name"));
     }
     return all;
 }
@@ -81,25 +81,25 @@ bool affinity_allows(const struct affinity *affinity, yyjson_val *node)
     }
     yyjson_arr_foreach(yyjson_obj_get(affinity->required, "nodeSelectorTerms"), i, n, term)
     {
-        if (term_holds(term, node)) {
+        if (term_matches(term, node)) {
             return true;
         }
     }
     return affinity->required == NULL;
 }
 
-double affinity_wish(const struct affinity *affinity, yyjson_val *node)
+double affinity_score(const struct affinity *affinity, yyjson_val *node)
 {
-    yyjson_val *wish;
-    int64_t all = 0, held = 0;
+    yyjson_val *preference;
+    int64_t all = 0, matched = 0;
     size_t i, n;
-    yyjson_arr_foreach(affinity->preferred, i, n, wish)
+    yyjson_arr_foreach(affinity->preferred, i, n, preference)
     {
-        int64_t weight = tt_json_get_i64(wish, "weight", 1);
+        int64_t weight = tt_json_get_i64(preference, "weight", 1);
         all += weight;
-        held += term_holds(yyjson_obj_get(wish, "preference"), node) ? weight : 0;
+        matched += term_matches(yyjson_obj_get(preference, "preference"), node) ? weight : 0;
     }
-    return held > 0 ? (double)held / (double)all : 0;
+    return matched > 0 ? (double)matched / (double)all : 0;
 }
 
 bool affinity_tolerates(const struct tt_view *pod, yyjson_val *taints)

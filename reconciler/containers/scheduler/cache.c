@@ -11,61 +11,61 @@ enum { NODES_MAX = 1 << 16, PODS_MAX = 1 << 22, NODE_SIZE_MAX = 8 << 20 };
 
 static void free_pod(void *value)
 {
-    struct placement_pod *pod = value;
+    struct pod_info *pod = value;
     tt_list_remove(&pod->link);
     tt_list_remove(&pod->on_node);
     tt_list_remove(&pod->nomination);
-    resident_leave(&pod->resident);
-    room_fini(&pod->room);
+    counted_pod_remove(&pod->counted);
+    resources_fini(&pod->requests);
     tt_free(pod);
 }
 
 static void free_node(void *value)
 {
-    struct placement_node *node = value;
+    struct node_info *node = value;
     tt_arena_free(node->arena);
-    room_fini(&node->all);
-    room_fini(&node->used);
+    resources_fini(&node->allocatable);
+    resources_fini(&node->requested);
     tt_free(node->name);
     tt_free(node);
 }
 
-struct placement *placement_new(void)
+struct sched_cache *sched_cache_new(void)
 {
-    struct placement *placement = TT_NEW(struct placement);
-    placement->pods_by_key = tt_map_new(PODS_MAX, free_pod);
-    placement->nodes_by_name = tt_map_new(NODES_MAX, free_node);
-    tt_list_init(&placement->fresh);
-    tt_list_init(&placement->again);
-    tt_list_init(&placement->waiting);
-    tt_list_init(&placement->waiting_for_others);
-    tt_list_init(&placement->waiting_for_headcounts);
-    placement->census = census_new();
-    for (size_t i = 0; i < PLACEMENT_RUNS; i++) {
-        tt_list_init(&placement->promised[i]);
+    struct sched_cache *cache = TT_NEW(struct sched_cache);
+    cache->pods_by_key = tt_map_new(PODS_MAX, free_pod);
+    cache->nodes_by_name = tt_map_new(NODES_MAX, free_node);
+    tt_list_init(&cache->active);
+    tt_list_init(&cache->retry);
+    tt_list_init(&cache->waiting);
+    tt_list_init(&cache->waiting_for_others);
+    tt_list_init(&cache->waiting_for_counts);
+    cache->counts = selector_counts_new();
+    for (size_t i = 0; i < SCHED_RUNS; i++) {
+        tt_list_init(&cache->assumed[i]);
     }
-    return placement;
+    return cache;
 }
 
-void placement_free(struct placement *placement)
+void sched_cache_free(struct sched_cache *cache)
 {
-    if (placement != NULL) {
-        tt_map_free(placement->pods_by_key);
-        tt_map_free(placement->nodes_by_name);
-        census_free(placement->census);
-        tt_free(placement->free_places);
-        tt_free(placement->nodes);
-        tt_free(placement);
+    if (cache != NULL) {
+        tt_map_free(cache->pods_by_key);
+        tt_map_free(cache->nodes_by_name);
+        selector_counts_free(cache->counts);
+        tt_free(cache->free_slots);
+        tt_free(cache->nodes);
+        tt_free(cache);
     }
 }
 
-static struct placement_pod *pod_at(struct tt_list *link)
+static struct pod_info *pod_at(struct tt_list *link)
 {
-    return TT_CONTAINER_OF(link, struct placement_pod, link);
+    return TT_CONTAINER_OF(link, struct pod_info, link);
 }
 
 /* Inserts a pod after those of equal or higher priority, which is usually at the end. */
-static void push(struct tt_list *list, struct placement_pod *pod)
+static void push(struct tt_list *list, struct pod_info *pod)
 {
     struct tt_list *before = list->prev;
     while (before != list && pod_at(before)->priority < pod->priority) {
@@ -75,103 +75,103 @@ static void push(struct tt_list *list, struct placement_pod *pod)
 }
 
 /* Moves the pods of a waiting list to the retry queue. */
-static void stir_list(struct placement *placement, struct tt_list *waiting)
+static void retry_list(struct sched_cache *cache, struct tt_list *waiting)
 {
     struct tt_list *first = waiting->next;
     struct tt_list *last = waiting->prev;
     if (tt_list_empty(waiting)) {
         return;
     }
-    if (!tt_list_empty(&placement->again) &&
-        pod_at(placement->again.prev)->priority < pod_at(first)->priority) {
+    if (!tt_list_empty(&cache->retry) &&
+        pod_at(cache->retry.prev)->priority < pod_at(first)->priority) {
         struct tt_list *link;
         while ((link = tt_list_pop_front(waiting)) != NULL) {
-            push(&placement->again, pod_at(link));
+            push(&cache->retry, pod_at(link));
         }
         return;
     }
     tt_list_init(waiting);
-    first->prev = placement->again.prev;
-    placement->again.prev->next = first;
-    last->next = &placement->again;
-    placement->again.prev = last;
+    first->prev = cache->retry.prev;
+    cache->retry.prev->next = first;
+    last->next = &cache->retry;
+    cache->retry.prev = last;
 }
 
 /* Retries the unschedulable pods after resources were freed or a node changed. */
-static void stir(struct placement *placement)
+static void retry_all(struct sched_cache *cache)
 {
-    stir_list(placement, &placement->waiting);
-    stir_list(placement, &placement->waiting_for_others);
+    retry_list(cache, &cache->waiting);
+    retry_list(cache, &cache->waiting_for_others);
 }
 
 /* Retries the pods that wait for others after `pod`, which some selector matches, was bound or
  * began terminating. */
-static void stir_others(struct placement *placement, const struct placement_pod *pod)
+static void retry_dependents(struct sched_cache *cache, const struct pod_info *pod)
 {
-    if (pod->resident.cohort->choosers.count > 0) {
-        stir_list(placement, &placement->waiting_for_others);
+    if (pod->counted.cohort->matchers.count > 0) {
+        retry_list(cache, &cache->waiting_for_others);
     }
 }
 
-static bool has_work(const struct placement *placement)
+static bool has_work(const struct sched_cache *cache)
 {
-    return !tt_list_empty(&placement->fresh) || !tt_list_empty(&placement->again);
+    return !tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry);
 }
 
 /* ---- nodes ---- */
 
 /* Returns the node's entry, creating it if necessary. Returns NULL if the cache is full; no pod is
  * scheduled to such a node. */
-static struct placement_node *node_of(struct placement *placement, struct tt_str name)
+static struct node_info *node_of(struct sched_cache *cache, struct tt_str name)
 {
-    struct placement_node *node = tt_map_get(placement->nodes_by_name, name);
+    struct node_info *node = tt_map_get(cache->nodes_by_name, name);
     if (node == NULL) {
-        node = TT_NEW(struct placement_node);
+        node = TT_NEW(struct node_info);
         node->name = tt_str_xdup(name);
         tt_list_init(&node->pods);
         tt_list_init(&node->nominees);
-        if (tt_map_set(placement->nodes_by_name, name, node, NULL) != TT_OK) {
+        if (tt_map_set(cache->nodes_by_name, name, node, NULL) != TT_OK) {
             free_node(node);
             return NULL;
         }
-        node->place = placement->free_place_count > 0
-                          ? placement->free_places[--placement->free_place_count]
-                          : placement->place_count++;
+        node->slot = cache->free_slot_count > 0
+                          ? cache->free_slots[--cache->free_slot_count]
+                          : cache->slot_count++;
     }
     return node;
 }
 
 /* Drops the cached Node object, if there is one. */
-static void clear_node(struct placement *placement, struct placement_node *node)
+static void clear_node(struct sched_cache *cache, struct node_info *node)
 {
     if (node->arena != NULL) {
-        struct placement_node *last = placement->nodes[--placement->node_count];
-        placement->nodes[node->index] = last;
+        struct node_info *last = cache->nodes[--cache->node_count];
+        cache->nodes[node->index] = last;
         last->index = node->index;
         tt_arena_free(node->arena);
         node->arena = NULL;
-        room_fini(&node->all);
+        resources_fini(&node->allocatable);
     }
 }
 
-static void drop_unused(struct placement *placement, struct placement_node *node)
+static void drop_unused(struct sched_cache *cache, struct node_info *node)
 {
     if (node->arena == NULL && tt_list_empty(&node->pods) && tt_list_empty(&node->nominees)) {
-        size_t count = placement->free_place_count + 1;
-        placement->free_places =
-            tt_xrealloc(placement->free_places, count * sizeof *placement->free_places);
-        placement->free_places[placement->free_place_count++] = node->place;
-        (void)tt_map_remove(placement->nodes_by_name, tt_str_c(node->name)); /* always present */
+        size_t count = cache->free_slot_count + 1;
+        cache->free_slots =
+            tt_xrealloc(cache->free_slots, count * sizeof *cache->free_slots);
+        cache->free_slots[cache->free_slot_count++] = node->slot;
+        (void)tt_map_remove(cache->nodes_by_name, tt_str_c(node->name)); /* always present */
     }
 }
 
-static bool read_node(struct placement_node *node, struct tt_observer *observer,
+static bool read_node(struct node_info *node, struct tt_observer *observer,
                       const struct tt_item *item)
 {
     struct tt_str text;
     yyjson_doc *doc;
     struct tt_arena *arena = tt_arena_new(4 << 10, NODE_SIZE_MAX);
-    if (!tt_item_json(observer->reading->seal, item, arena, &text) ||
+    if (!tt_item_json(observer->change_cache->seal, item, arena, &text) ||
         tt_json_read(arena, text, &doc, NULL) != TT_OK) {
         tt_arena_free(arena);
         return false;
@@ -180,47 +180,47 @@ static bool read_node(struct placement_node *node, struct tt_observer *observer,
     node->view = (struct tt_view){.root = yyjson_doc_get_root(doc)};
     node->is_ready =
         tt_view_condition_true(&node->view, "Ready", NULL) && !tt_view_is_deleting(&node->view);
-    node->is_closed = yyjson_is_true(tt_json_get(node->view.root, "spec.unschedulable"));
+    node->is_cordoned = yyjson_is_true(tt_json_get(node->view.root, "spec.unschedulable"));
     node->taints = tt_json_get(node->view.root, "spec.taints");
-    room_of_node(&node->view, &node->all);
+    resources_of_node(&node->view, &node->allocatable);
     return true;
 }
 
 /* Reports whether two states of a node differ in anything that affects scheduling. */
-static bool is_other_node(const struct placement_node *a, const struct placement_node *b)
+static bool node_differs(const struct node_info *a, const struct node_info *b)
 {
     static const char *const parts[] = {"metadata.labels", "spec.taints", "status.allocatable"};
-    bool is_other = a->is_ready != b->is_ready || a->is_closed != b->is_closed;
-    for (size_t i = 0; !is_other && i < sizeof parts / sizeof parts[0]; i++) {
-        is_other = !tt_view_has_same(&a->view, &b->view, parts[i]);
+    bool differs = a->is_ready != b->is_ready || a->is_cordoned != b->is_cordoned;
+    for (size_t i = 0; !differs && i < sizeof parts / sizeof parts[0]; i++) {
+        differs = !tt_view_has_same(&a->view, &b->view, parts[i]);
     }
-    return is_other;
+    return differs;
 }
 
-bool placement_see_node(struct placement *placement, struct tt_observer *observer,
+bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *observer,
                         const struct tt_change *change, struct tt_str name)
 {
-    struct placement_node *node = node_of(placement, name);
+    struct node_info *node = node_of(cache, name);
     if (node == NULL) {
         return false;
     }
-    struct placement_node fresh = *node;
-    bool is_there = read_node(&fresh, observer, change->item);
-    bool is_other = !is_there || node->arena == NULL || is_other_node(node, &fresh);
-    clear_node(placement, node);
-    if (is_there) {
-        fresh.index = placement->node_count++;
+    struct node_info fresh = *node;
+    bool exists = read_node(&fresh, observer, change->item);
+    bool differs = !exists || node->arena == NULL || node_differs(node, &fresh);
+    clear_node(cache, node);
+    if (exists) {
+        fresh.index = cache->node_count++;
         *node = fresh;
-        placement->nodes =
-            tt_xrealloc(placement->nodes, placement->node_count * sizeof *placement->nodes);
-        placement->nodes[node->index] = node;
+        cache->nodes =
+            tt_xrealloc(cache->nodes, cache->node_count * sizeof *cache->nodes);
+        cache->nodes[node->index] = node;
     } else {
-        drop_unused(placement, node);
+        drop_unused(cache, node);
     }
-    if (is_other) {
-        stir(placement);
+    if (differs) {
+        retry_all(cache);
     }
-    return has_work(placement);
+    return has_work(cache);
 }
 
 /* ---- pods ---- */
@@ -243,7 +243,7 @@ static bool keeps_labels(struct tt_observer *observer, const struct tt_change *c
 
 /* Reports whether a change leaves the pod's charge valid: a status update of an unfinished bound
  * pod, or the binding of an assumed pod. */
-static bool is_same(const struct placement_pod *pod, struct tt_observer *observer,
+static bool keeps_charge(const struct pod_info *pod, struct tt_observer *observer,
                     const struct tt_change *change)
 {
     if (pod == NULL || pod->node == NULL || change->item == NULL || change->prev == NULL) {
@@ -255,31 +255,31 @@ static bool is_same(const struct placement_pod *pod, struct tt_observer *observe
 }
 
 /* Returns the pod's resources to its node. */
-static void release(struct placement *placement, struct placement_pod *pod)
+static void release(struct sched_cache *cache, struct pod_info *pod)
 {
-    struct placement_node *node = pod->node;
+    struct node_info *node = pod->node;
     pod->node = NULL;
     tt_list_remove(&pod->on_node);
-    room_take(&node->used, &pod->room);
-    resident_move(&pod->resident, CENSUS_NOWHERE);
-    drop_unused(placement, node);
+    resources_subtract(&node->requested, &pod->requests);
+    counted_pod_move(&pod->counted, NO_SLOT);
+    drop_unused(cache, node);
 }
 
-static void charge(struct placement_node *node, struct placement_pod *pod)
+static void charge(struct node_info *node, struct pod_info *pod)
 {
     pod->node = node;
     tt_list_push_back(&node->pods, &pod->on_node);
-    room_add(&node->used, &pod->room);
-    resident_move(&pod->resident, node->place);
+    resources_add(&node->requested, &pod->requests);
+    counted_pod_move(&pod->counted, node->slot);
 }
 
-static void set_ending(struct placement_pod *pod, bool is_ending)
+static void set_deleting(struct pod_info *pod, bool is_deleting)
 {
-    pod->is_ending = is_ending;
-    resident_end(&pod->resident, is_ending);
+    pod->is_deleting = is_deleting;
+    counted_pod_set_deleting(&pod->counted, is_deleting);
 }
 
-void placement_nominate(struct placement_pod *pod, struct placement_node *node)
+void sched_cache_nominate(struct pod_info *pod, struct node_info *node)
 {
     tt_list_remove(&pod->nomination);
     pod->nominee = node;
@@ -288,15 +288,15 @@ void placement_nominate(struct placement_pod *pod, struct placement_node *node)
     }
 }
 
-static void forget_pod(struct placement *placement, struct placement_pod *pod)
+static void remove_pod(struct sched_cache *cache, struct pod_info *pod)
 {
     if (pod->node != NULL) {
-        release(placement, pod);
+        release(cache, pod);
     }
-    (void)tt_map_remove(placement->pods_by_key, pod->key); /* always present */
+    (void)tt_map_remove(cache->pods_by_key, pod->key); /* always present */
 }
 
-static bool wants_place(const struct tt_view *view)
+static bool needs_scheduling(const struct tt_view *view)
 {
     struct tt_str scheduler = tt_view_str(view, "spec.schedulerName");
     return !tt_view_is_deleting(view) &&
@@ -305,190 +305,190 @@ static bool wants_place(const struct tt_view *view)
 
 /* Charges a bound pod. Bound pods acquire selector counts immediately and pending pods only when
  * scheduled, so after a relist the pending pods cannot use up the counts that bound pods need. */
-static void keep_bound(struct placement *placement, struct placement_pod *pod,
-                       struct placement_node *node, const struct tt_view *view)
+static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod,
+                       struct node_info *node, const struct tt_view *view)
 {
-    if (!placement_count(placement, pod, view)) {
+    if (!sched_cache_count_terms(cache, pod, view)) {
         TT_LOG(TT_LOG_WARN, "scheduler",
                "a bound pod's anti-affinity may not be enforced: too many distinct affinity terms are in use",
                TT_F_STR("name", pod->key));
     }
     charge(node, pod);
-    stir_others(placement, pod);
+    retry_dependents(cache, pod);
 }
 
-static void keep_pod(struct placement *placement, const struct tt_view *view)
+static void add_pod(struct sched_cache *cache, const struct tt_view *view)
 {
     struct tt_str node = tt_view_str(view, "spec.nodeName");
     struct tt_str key = view->item->key;
-    if (is_finished(tt_view_str(view, "status.phase")) || (node.len == 0 && !wants_place(view))) {
+    if (is_finished(tt_view_str(view, "status.phase")) || (node.len == 0 && !needs_scheduling(view))) {
         return;
     }
     struct tt_str owner, owner_name, owner_uid;
-    struct placement_pod *pod = tt_xcalloc(1, sizeof *pod + key.len);
+    struct pod_info *pod = tt_xcalloc(1, sizeof *pod + key.len);
     memcpy(pod + 1, key.ptr, key.len);
     pod->key = tt_str((const char *)(pod + 1), key.len);
     tt_list_init(&pod->link);
     tt_list_init(&pod->on_node);
     tt_list_init(&pod->nomination);
     pod->priority = tt_view_i64(view, "spec.priority", 0);
-    pod->is_ending = tt_view_is_deleting(view);
+    pod->is_deleting = tt_view_is_deleting(view);
     pod->is_daemon = tt_view_controller(view, &owner, &owner_name, &owner_uid) &&
                      tt_str_eq_c(owner, "DaemonSet");
-    if (tt_map_set(placement->pods_by_key, key, pod, NULL) != TT_OK) {
+    if (tt_map_set(cache->pods_by_key, key, pod, NULL) != TT_OK) {
         free_pod(pod); /* over four million pods; the agent rejects any overcommit */
         return;
     }
-    resident_come(&pod->resident, placement->census, view);
+    counted_pod_add(&pod->counted, cache->counts, view);
     struct tt_str nominee = tt_view_str(view, "status.nominatedNodeName");
-    struct placement_node *at =
-        node.len + nominee.len > 0 ? node_of(placement, node.len > 0 ? node : nominee) : NULL;
+    struct node_info *at =
+        node.len + nominee.len > 0 ? node_of(cache, node.len > 0 ? node : nominee) : NULL;
     if (at != NULL) {
-        room_of_pod(view, &pod->room);
+        resources_of_pod(view, &pod->requests);
     }
     if (node.len > 0 && at != NULL) {
-        keep_bound(placement, pod, at, view);
+        add_bound_pod(cache, pod, at, view);
     } else if (node.len == 0) {
-        placement_nominate(pod, at);
-        push(&placement->fresh, pod);
+        sched_cache_nominate(pod, at);
+        push(&cache->active, pod);
     }
 }
 
-bool placement_see_pod(struct placement *placement, struct tt_observer *observer,
+bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
                        const struct tt_change *change)
 {
     struct tt_str key = change->item != NULL ? change->item->key : change->prev->key;
-    struct placement_pod *pod = tt_map_get(placement->pods_by_key, key);
+    struct pod_info *pod = tt_map_get(cache->pods_by_key, key);
     struct tt_view view;
-    if (is_same(pod, observer, change)) {
-        bool is_ending =
+    if (keeps_charge(pod, observer, change)) {
+        bool is_deleting =
             tt_observe_text(observer, change->item, TT_STR("metadata"), TT_STR("deletionTimestamp"))
                 .len > 0;
-        if (!tt_list_empty(&pod->link) || (is_ending && (pod->is_sent || !pod->is_ending))) {
-            stir_others(placement, pod);
+        if (!tt_list_empty(&pod->link) || (is_deleting && (pod->is_preempted || !pod->is_deleting))) {
+            retry_dependents(cache, pod);
         }
         tt_list_remove(&pod->link);
-        set_ending(pod, is_ending);
-        pod->is_sent = false;
-        return has_work(placement);
+        set_deleting(pod, is_deleting);
+        pod->is_preempted = false;
+        return has_work(cache);
     }
-    bool had_room = pod != NULL && pod->node != NULL;
-    bool had_headcounts = pod != NULL && pod->resident.holds.count > 0;
+    bool was_charged = pod != NULL && pod->node != NULL;
+    bool had_counts = pod != NULL && pod->counted.holds.count > 0;
     if (pod != NULL) {
-        forget_pod(placement, pod);
+        remove_pod(cache, pod);
     }
     if (tt_observe_view(observer, change->item, &view)) {
-        keep_pod(placement, &view);
+        add_pod(cache, &view);
     }
-    if (had_room) {
-        stir(placement);
+    if (was_charged) {
+        retry_all(cache);
     }
-    if (had_headcounts) {
-        stir_list(placement, &placement->waiting_for_headcounts);
+    if (had_counts) {
+        retry_list(cache, &cache->waiting_for_counts);
     }
-    return has_work(placement);
+    return has_work(cache);
 }
 
-bool placement_see_namespace(struct placement *placement, struct tt_observer *observer,
+bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
                              const struct tt_change *change, struct tt_str name)
 {
     struct tt_view view;
-    bool is_there = tt_observe_view(observer, change->item, &view);
-    if (census_see_namespace(placement->census, name, is_there ? view.root : NULL)) {
-        stir(placement); /* also pods without terms: anti-affinity may have lapsed */
+    bool exists = tt_observe_view(observer, change->item, &view);
+    if (selector_counts_update_namespace(cache->counts, name, exists ? view.root : NULL)) {
+        retry_all(cache); /* also pods without terms: anti-affinity may have lapsed */
     }
-    return has_work(placement);
+    return has_work(cache);
 }
 
-bool placement_see_claim(struct placement *placement)
+bool sched_cache_update_claim(struct sched_cache *cache)
 {
-    stir(placement);
-    return has_work(placement);
+    retry_all(cache);
+    return has_work(cache);
 }
 
 /* ---- scheduling ---- */
 
-size_t placement_idle_run(const struct placement *placement)
+size_t sched_cache_idle_run(const struct sched_cache *cache)
 {
     size_t run = 0;
-    while (run < PLACEMENT_RUNS && !tt_list_empty(&placement->promised[run])) {
+    while (run < SCHED_RUNS && !tt_list_empty(&cache->assumed[run])) {
         run++;
     }
-    return run % PLACEMENT_RUNS;
+    return run % SCHED_RUNS;
 }
 
-void placement_send(struct placement_pod *victim)
+void sched_cache_preempt(struct pod_info *victim)
 {
-    set_ending(victim, true);
-    victim->is_sent = true;
+    set_deleting(victim, true);
+    victim->is_preempted = true;
 }
 
 /* Unmarks the node's preemption victims after the commit that would have deleted them failed. */
-static void call_back(struct placement_node *node)
+static void undo_preemption(struct node_info *node)
 {
     for (struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
-        struct placement_pod *pod = TT_CONTAINER_OF(at, struct placement_pod, on_node);
-        set_ending(pod, pod->is_ending && !pod->is_sent);
-        pod->is_sent = false;
+        struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        set_deleting(pod, pod->is_deleting && !pod->is_preempted);
+        pod->is_preempted = false;
     }
 }
 
-void placement_begin(struct placement *placement, size_t run)
+void sched_cache_begin(struct sched_cache *cache, size_t run)
 {
     struct tt_list *link;
-    while ((link = tt_list_pop_front(&placement->promised[run])) != NULL) {
-        struct placement_pod *pod = TT_CONTAINER_OF(link, struct placement_pod, link);
+    while ((link = tt_list_pop_front(&cache->assumed[run])) != NULL) {
+        struct pod_info *pod = TT_CONTAINER_OF(link, struct pod_info, link);
         if (pod->node != NULL) {
-            release(placement, pod);
-            stir(placement);
+            release(cache, pod);
+            retry_all(cache);
         } else if (pod->nominee != NULL) {
-            call_back(pod->nominee);
+            undo_preemption(pod->nominee);
         }
-        push(&placement->fresh, pod);
+        push(&cache->active, pod);
     }
 }
 
-struct placement_pod *placement_next(struct placement *placement)
+struct pod_info *sched_cache_pop(struct sched_cache *cache)
 {
-    struct tt_list *fresh = &placement->fresh, *again = &placement->again;
-    bool is_fresh =
-        !tt_list_empty(fresh) &&
-        (tt_list_empty(again) || pod_at(fresh->next)->priority >= pod_at(again->next)->priority);
-    struct tt_list *list = is_fresh ? fresh : again;
+    struct tt_list *active = &cache->active, *retry = &cache->retry;
+    bool is_active =
+        !tt_list_empty(active) &&
+        (tt_list_empty(retry) || pod_at(active->next)->priority >= pod_at(retry->next)->priority);
+    struct tt_list *list = is_active ? active : retry;
     struct tt_list *link = tt_list_pop_front(list);
-    return link != NULL ? TT_CONTAINER_OF(link, struct placement_pod, link) : NULL;
+    return link != NULL ? TT_CONTAINER_OF(link, struct pod_info, link) : NULL;
 }
 
-bool placement_count(const struct placement *placement, struct placement_pod *pod,
+bool sched_cache_count_terms(const struct sched_cache *cache, struct pod_info *pod,
                      const struct tt_view *view)
 {
-    pod->is_counted = pod->is_counted || pod_terms_hold(&pod->resident, placement->census, view);
+    pod->is_counted = pod->is_counted || pod_terms_hold(&pod->counted, cache->counts, view);
     return pod->is_counted;
 }
 
-void placement_promise(struct placement *placement, size_t run, struct placement_pod *pod,
-                       struct placement_node *node)
+void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *pod,
+                       struct node_info *node)
 {
-    TT_ASSERT(pod->node == NULL && run < PLACEMENT_RUNS);
-    tt_list_push_back(&placement->promised[run], &pod->link);
+    TT_ASSERT(pod->node == NULL && run < SCHED_RUNS);
+    tt_list_push_back(&cache->assumed[run], &pod->link);
     if (node != NULL) {
-        placement_nominate(pod, NULL);
+        sched_cache_nominate(pod, NULL);
         charge(node, pod);
     }
 }
 
-void placement_wait(struct placement *placement, struct placement_pod *pod)
+void sched_cache_park(struct sched_cache *cache, struct pod_info *pod)
 {
     TT_ASSERT(pod->node == NULL);
     if (!pod->is_counted) {
-        push(&placement->waiting_for_headcounts, pod);
+        push(&cache->waiting_for_counts, pod);
     } else {
-        push(pod->resident.holds.count > 0 ? &placement->waiting_for_others : &placement->waiting,
+        push(pod->counted.holds.count > 0 ? &cache->waiting_for_others : &cache->waiting,
              pod);
     }
 }
 
-void placement_retry(struct placement *placement, struct placement_pod *pod)
+void sched_cache_retry(struct sched_cache *cache, struct pod_info *pod)
 {
-    tt_list_push_back(placement->fresh.next, &pod->link); /* at the front */
+    tt_list_push_back(cache->active.next, &pod->link); /* at the front */
 }

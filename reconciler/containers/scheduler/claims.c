@@ -1,4 +1,4 @@
-/* A claim's node is in its selected-node annotation, TT_VOLUME_NODE_MARK. It is written in the
+/* A claim's node is in its selected-node annotation, TT_VOLUME_SELECTED_NODE. It is written in the
  * transaction that binds the first pod, so later pods with the claim go to the same node.
  * volume_controller.c provisions the volume there, and sets the annotation for existing volumes. */
 #include "reconciler/containers/scheduler/claims.h"
@@ -8,8 +8,8 @@
 
 static struct tt_str node_of(const struct tt_view *claim)
 {
-    yyjson_val *marks = tt_json_get(claim->root, "metadata.annotations");
-    return tt_json_str_of(yyjson_obj_get(marks, TT_VOLUME_NODE_MARK));
+    yyjson_val *annotations = tt_json_get(claim->root, "metadata.annotations");
+    return tt_json_str_of(yyjson_obj_get(annotations, TT_VOLUME_SELECTED_NODE));
 }
 
 static bool is_bound(const struct tt_view *claim)
@@ -18,7 +18,7 @@ static bool is_bound(const struct tt_view *claim)
 }
 
 /* Reports whether the claim's volume is provisioned on the node of its first pod. */
-static int follows_pods(struct tt_pass *pass, const struct tt_view *claim, bool *ret_follows,
+static int waits_for_consumer(struct tt_pass *pass, const struct tt_view *claim, bool *ret_waits,
                         struct tt_err *err)
 {
     const struct tt_object_ref ref = {.group = TT_STR("storage.k8s.io"),
@@ -26,7 +26,7 @@ static int follows_pods(struct tt_pass *pass, const struct tt_view *claim, bool 
                                       .name = tt_view_str(claim, "spec.storageClassName")};
     struct tt_view class = {.item = NULL};
     int r = ref.name.len > 0 ? tt_pass_get(pass, &ref, &class, err) : TT_OK;
-    *ret_follows = class.item != NULL &&
+    *ret_waits = class.item != NULL &&
                    tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER) &&
                    tt_view_str(claim, "spec.volumeName").len == 0 &&
                    tt_json_get(claim->root, "spec.selector") == NULL &&
@@ -34,20 +34,20 @@ static int follows_pods(struct tt_pass *pass, const struct tt_view *claim, bool 
     return r;
 }
 
-static int say(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
+static int set_problem(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
                const char *what, struct tt_err *err)
 {
-    claims->trouble = tt_arena_printf(pass->arena, "persistentvolumeclaim \"%.*s\" %s",
+    claims->problem = tt_arena_printf(pass->arena, "persistentvolumeclaim \"%.*s\" %s",
                                       TT_STR_ARG(claim->ref.name), what);
-    return claims->trouble != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a claim's state: memory limit exceeded");
+    return claims->problem != NULL ? TT_OK : TT_FAIL(err, TT_ETOOLARGE, "report a claim's state: memory limit exceeded");
 }
 
-static int look_at(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
+static int check_claim(struct tt_pass *pass, struct claims *claims, const struct tt_view *claim,
                    struct tt_err *err)
 {
-    bool follows = false;
+    bool waits = false;
     if (claim->item == NULL || tt_view_is_deleting(claim)) {
-        return say(pass, claims, claim, claim->item == NULL ? "not found" : "is being deleted",
+        return set_problem(pass, claims, claim, claim->item == NULL ? "not found" : "is being deleted",
                    err);
     }
     for (size_t i = 0; i < pass->write_count; i++) {
@@ -57,18 +57,18 @@ static int look_at(struct tt_pass *pass, struct claims *claims, const struct tt_
     }
     struct tt_str node = node_of(claim);
     if (node.len > 0 && claims->node.len > 0 && !tt_str_eq(node, claims->node)) {
-        return say(pass, claims, claim, "is on a different node than the pod's other volumes", err);
+        return set_problem(pass, claims, claim, "is on a different node than the pod's other volumes", err);
     }
     claims->node = node.len > 0 ? node : claims->node;
     claims->items[claims->count++] = *claim;
     if (tt_str_eq_c(tt_view_str(claim, "status.phase"), "Lost")) {
-        return say(pass, claims, claim, "has lost its volume", err);
+        return set_problem(pass, claims, claim, "has lost its volume", err);
     }
     if (node.len > 0 || is_bound(claim)) {
         return TT_OK;
     }
-    int r = follows_pods(pass, claim, &follows, err);
-    return r != TT_OK || follows ? r : say(pass, claims, claim, "has no volume yet", err);
+    int r = waits_for_consumer(pass, claim, &waits, err);
+    return r != TT_OK || waits ? r : set_problem(pass, claims, claim, "has no volume yet", err);
 }
 
 static bool is_known(const struct claims *claims, struct tt_str name)
@@ -94,7 +94,7 @@ int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims
             .ns = pod->ref.ns,
             .name = tt_json_get_str(volume, "persistentVolumeClaim.claimName")};
         struct tt_view claim;
-        if (r != TT_OK || ret_claims->trouble != NULL || ref.name.len == 0 ||
+        if (r != TT_OK || ret_claims->problem != NULL || ref.name.len == 0 ||
             is_known(ret_claims, ref.name)) {
             continue;
         }
@@ -103,12 +103,12 @@ int claims_of_pod(struct tt_pass *pass, const struct tt_view *pod, struct claims
         }
         r = ret_claims->items != NULL ? tt_pass_get(pass, &ref, &claim, err)
                                       : TT_FAIL(err, TT_ETOOLARGE, "read the pod's claims: memory limit exceeded");
-        r = r == TT_OK ? look_at(pass, ret_claims, &claim, err) : r;
+        r = r == TT_OK ? check_claim(pass, ret_claims, &claim, err) : r;
     }
     return r;
 }
 
-int claims_settle(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
+int claims_select_node(struct tt_pass *pass, const struct claims *claims, struct tt_str node,
                   struct tt_err *err)
 {
     int r = TT_OK;
@@ -120,7 +120,7 @@ int claims_settle(struct tt_pass *pass, const struct claims *claims, struct tt_s
             continue;
         }
         r = tt_pass_edit(pass, claim, &object, err);
-        if (r == TT_OK && !put_mark(object.doc, "annotations", TT_VOLUME_NODE_MARK, node)) {
+        if (r == TT_OK && !put_metadata_entry(object.doc, "annotations", TT_VOLUME_SELECTED_NODE, node)) {
             r = TT_FAIL(err, TT_ETOOLARGE, "set the claim's node: memory limit exceeded");
         }
         r = r == TT_OK ? tt_pass_update(pass, claim, &object, TT_PART_MAIN, err) : r;

@@ -3,9 +3,9 @@
 #include "reconciler/containers/scheduler/pod_terms.h"
 
 #define REQUIRED "requiredDuringSchedulingIgnoredDuringExecution"
-#define WISHED   "preferredDuringSchedulingIgnoredDuringExecution"
+#define PREFERRED   "preferredDuringSchedulingIgnoredDuringExecution"
 
-enum { TEXT_SIZE_MAX = 8 << 20, TEXTS_SIZE_MAX = 64 << 20, WISHES_LEAVE = 1024 /* selector counts reserved for required terms */ };
+enum { TEXT_SIZE_MAX = 8 << 20, TEXTS_SIZE_MAX = 64 << 20, REQUIRED_RESERVE = 1024 /* selector counts reserved for required terms */ };
 
 /* ---- the text of a selector count ---- */
 
@@ -122,70 +122,70 @@ static void read_constraints(struct pod_terms *terms, const struct tt_view *pod,
                        .text = describe(terms->arena, pod, TT_STR(""), constraint),
                        .weight = may_fail ? POD_TERMS_SPREAD_WEIGHT : 0,
                        .skew_max = tt_json_get_i64(constraint, "maxSkew", 1),
-                       .parts_min = tt_json_get_i64(constraint, "minDomains", 1),
+                       .domains_min = tt_json_get_i64(constraint, "minDomains", 1),
                        .skips_unselected = !tt_str_eq_c(affinity, "Ignore"),
                        .skips_tainted = tt_str_eq_c(taints, "Honor"),
                    });
     }
 }
 
-static void read_wishes(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *list,
+static void read_preferred(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *list,
                         enum pod_term_kind kind)
 {
-    yyjson_val *wish;
+    yyjson_val *preferred;
     size_t i, n;
-    yyjson_arr_foreach(list, i, n, wish)
+    yyjson_arr_foreach(list, i, n, preferred)
     {
-        yyjson_val *term = yyjson_obj_get(wish, "podAffinityTerm");
+        yyjson_val *term = yyjson_obj_get(preferred, "podAffinityTerm");
         add(terms, (struct pod_term){.kind = kind,
                                      .key = tt_json_get_str(term, "topologyKey"),
                                      .text = describe(terms->arena, pod, TT_STR(""), term),
-                                     .weight = tt_json_get_i64(wish, "weight", 1)});
+                                     .weight = tt_json_get_i64(preferred, "weight", 1)});
     }
 }
 
 /* Reads pod affinity. A pod counts for the required terms only if it matches all of them. */
-static void read_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *near)
+static void read_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *affinity)
 {
-    yyjson_val *list = yyjson_obj_get(near, REQUIRED), *term;
+    yyjson_val *list = yyjson_obj_get(affinity, REQUIRED), *term;
     struct tt_str all = TT_STR_NONE;
     size_t i, n;
     yyjson_arr_foreach(list, i, n, term)
     {
         all = i == 0 ? describe(terms->arena, pod, TT_STR(""), list) : all;
-        add(terms, (struct pod_term){.kind = POD_TERM_NEAR,
+        add(terms, (struct pod_term){.kind = POD_TERM_AFFINITY,
                                      .key = tt_json_get_str(term, "topologyKey"),
                                      .text = all});
     }
-    read_wishes(terms, pod, yyjson_obj_get(near, WISHED), POD_TERM_NEAR);
+    read_preferred(terms, pod, yyjson_obj_get(affinity, PREFERRED), POD_TERM_AFFINITY);
 }
 
-static void read_anti_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *away)
+static void read_anti_affinity(struct pod_terms *terms, const struct tt_view *pod, yyjson_val *anti_affinity)
 {
     yyjson_val *term;
     size_t i, n;
-    yyjson_arr_foreach(yyjson_obj_get(away, REQUIRED), i, n, term)
+    yyjson_arr_foreach(yyjson_obj_get(anti_affinity, REQUIRED), i, n, term)
     {
         struct tt_str key = tt_json_get_str(term, "topologyKey");
-        add(terms, (struct pod_term){.kind = POD_TERM_AWAY,
+        add(terms, (struct pod_term){.kind = POD_TERM_ANTI_AFFINITY,
                                      .key = key,
                                      .text = describe(terms->arena, pod, TT_STR(""), term),
-                                     .refusal = describe(terms->arena, pod, key, term)});
+                                     .anti_text = describe(terms->arena, pod, key, term)});
     }
-    read_wishes(terms, pod, yyjson_obj_get(away, WISHED), POD_TERM_AWAY);
+    read_preferred(terms, pod, yyjson_obj_get(anti_affinity, PREFERRED), POD_TERM_ANTI_AFFINITY);
 }
 
 void pod_terms_read(const struct tt_view *pod, struct pod_terms *ret_terms)
 {
-    yyjson_val *near = tt_json_get(pod->root, "spec.affinity.podAffinity");
-    yyjson_val *away = tt_json_get(pod->root, "spec.affinity.podAntiAffinity");
+    yyjson_val *affinity = tt_json_get(pod->root, "spec.affinity.podAffinity");
+    yyjson_val *anti_affinity = tt_json_get(pod->root, "spec.affinity.podAntiAffinity");
     yyjson_val *constraints = tt_json_get(pod->root, "spec.topologySpreadConstraints");
     *ret_terms = (struct pod_terms){.count = 0};
-    if (near != NULL || away != NULL || constraints != NULL) {
+    if (affinity != NULL || anti_affinity != NULL || constraints != NULL) {
         ret_terms->arena = tt_arena_new(4 << 10, TEXTS_SIZE_MAX);
         read_constraints(ret_terms, pod, constraints);
-        read_affinity(ret_terms, pod, near);
-        read_anti_affinity(ret_terms, pod, away);
+        read_affinity(ret_terms, pod, affinity);
+        read_anti_affinity(ret_terms, pod, anti_affinity);
     }
 }
 
@@ -199,21 +199,21 @@ void pod_terms_fini(struct pod_terms *terms)
 /* Returns how many new selector counts the required terms need, or SIZE_MAX if one has no text.
  * Preferred terms beyond POD_TERMS_MAX are included, because each term costs a scan of all
  * nodes. */
-static size_t count_missing(const struct census *census, const struct pod_terms *terms)
+static size_t count_missing(const struct selector_counts *counts, const struct pod_terms *terms)
 {
     size_t count = 0;
     for (size_t i = 0; i < terms->count; i++) {
         const struct pod_term *term = &terms->items[i];
-        const struct tt_str texts[] = {term->text, term->refusal};
+        const struct tt_str texts[] = {term->text, term->anti_text};
         bool may_lack = term->weight != 0 && i < POD_TERMS_MAX;
-        bool has_refusal = term->weight == 0 && term->kind == POD_TERM_AWAY;
+        bool has_anti_text = term->weight == 0 && term->kind == POD_TERM_ANTI_AFFINITY;
         size_t needed = may_lack ? 0 : 1;
-        needed += has_refusal ? 1 : 0;
+        needed += has_anti_text ? 1 : 0;
         for (size_t k = 0; k < needed; k++) {
             if (texts[k].len == 0) {
                 return SIZE_MAX;
             }
-            count += census_find(census, texts[k]) == NULL;
+            count += selector_counts_find(counts, texts[k]) == NULL;
         }
     }
     return count;
@@ -221,32 +221,32 @@ static size_t count_missing(const struct census *census, const struct pod_terms 
 
 /* Acquires the counts of either the required or the preferred terms. Preferred terms leave a
  * reserve, because only required terms can make a pod unschedulable. */
-static void hold(struct resident *resident, const struct census *census,
-                 const struct pod_terms *terms, bool is_wish)
+static void hold(struct counted_pod *counted, const struct selector_counts *counts,
+                 const struct pod_terms *terms, bool is_preferred)
 {
-    for (size_t i = 0; i < terms->count && resident->holds.count <= POD_TERMS_MAX; i++) {
+    for (size_t i = 0; i < terms->count && counted->holds.count <= POD_TERMS_MAX; i++) {
         const struct pod_term *term = &terms->items[i];
-        const struct tt_str texts[] = {term->text, term->refusal};
+        const struct tt_str texts[] = {term->text, term->anti_text};
         for (size_t k = 0; k < sizeof texts / sizeof texts[0]; k++) {
-            bool has_room = !is_wish || resident_room(resident) > WISHES_LEAVE ||
-                            census_find(census, texts[k]) != NULL;
-            if ((term->weight != 0) == is_wish && texts[k].len > 0 && has_room) {
-                bool is_held = resident_hold(resident, texts[k]);
-                TT_ASSERT(is_held || is_wish); /* pod_terms_hold checked the capacity */
+            bool has_capacity = !is_preferred || counted_pod_quota_left(counted) > REQUIRED_RESERVE ||
+                            selector_counts_find(counts, texts[k]) != NULL;
+            if ((term->weight != 0) == is_preferred && texts[k].len > 0 && has_capacity) {
+                bool is_held = counted_pod_hold(counted, texts[k]);
+                TT_ASSERT(is_held || is_preferred); /* pod_terms_hold checked the capacity */
             }
         }
     }
 }
 
-bool pod_terms_hold(struct resident *resident, const struct census *census,
+bool pod_terms_hold(struct counted_pod *counted, const struct selector_counts *counts,
                     const struct tt_view *pod)
 {
     struct pod_terms terms;
     pod_terms_read(pod, &terms);
-    bool is_counted = count_missing(census, &terms) <= resident_room(resident);
+    bool is_counted = count_missing(counts, &terms) <= counted_pod_quota_left(counted);
     if (is_counted) {
-        hold(resident, census, &terms, false);
-        hold(resident, census, &terms, true);
+        hold(counted, counts, &terms, false);
+        hold(counted, counts, &terms, true);
     }
     pod_terms_fini(&terms);
     return is_counted;

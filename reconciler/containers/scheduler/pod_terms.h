@@ -14,18 +14,18 @@ enum {
 };
 
 enum pod_term_kind {
-    POD_TERM_NEAR,
-    POD_TERM_AWAY,
-    POD_TERM_REFUSED, /* another pod's anti-affinity; never read from this pod */
+    POD_TERM_AFFINITY,
+    POD_TERM_ANTI_AFFINITY,
+    POD_TERM_EXISTING_ANTI, /* another pod's anti-affinity; never read from this pod */
     POD_TERM_SPREAD,
 };
 struct pod_term {
     enum pod_term_kind kind;
     struct tt_str key;           /* topologyKey */
     struct tt_str text;          /* identifies its selector count (counted_pod_hold) */
-    struct tt_str refusal;       /* identifies the count of pods with this anti-affinity; "": none */
+    struct tt_str anti_text;       /* identifies the count of pods with this anti-affinity; "": none */
     int64_t weight;              /* of a preferred term; 0: required */
-    int64_t skew_max, parts_min; /* SPREAD: maxSkew, minDomains */
+    int64_t skew_max, domains_min; /* SPREAD: maxSkew, minDomains */
     bool skips_unselected;       /* SPREAD: nodeAffinityPolicy is Honor */
     bool skips_tainted;          /* SPREAD: nodeTaintsPolicy is Honor */
 };
@@ -39,7 +39,7 @@ void pod_terms_fini(struct pod_terms *terms);
 
 /* Acquires the selector counts for the pod's terms, at most POD_TERMS_MAX + 1. Returns false and
  * acquires none if too few are left for its required terms. */
-bool pod_terms_hold(struct resident *resident, const struct census *census,
+bool pod_terms_hold(struct counted_pod *counted, const struct selector_counts *counts,
                     const struct tt_view *pod);
 
 #endif

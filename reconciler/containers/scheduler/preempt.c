@@ -5,27 +5,27 @@
 #include <stdlib.h>
 
 struct cost {
-    size_t guarded;  /* victims that violate a budget */
+    size_t violations;  /* victims that violate a budget */
     int64_t highest; /* highest victim priority */
     tt_i128 sum;     /* of priorities, offset so that each victim adds cost */
 };
 
 static int by_priority(const void *left, const void *right)
 {
-    const struct placement_pod *const *a = left, *const *b = right;
+    const struct pod_info *const *a = left, *const *b = right;
     if ((*a)->priority != (*b)->priority) {
         return (*a)->priority > (*b)->priority ? -1 : 1;
     }
     return tt_str_cmp((*a)->key, (*b)->key);
 }
 
-bool preempt_is_awaited(const struct placement_pod *pod)
+bool preempt_is_pending(const struct pod_info *pod)
 {
-    const struct placement_node *node = pod->nominee;
+    const struct node_info *node = pod->nominee;
     const struct tt_list *at = node != NULL ? node->pods.next : NULL;
     while (at != NULL && at != &node->pods) {
-        const struct placement_pod *other = TT_CONTAINER_OF(at, struct placement_pod, on_node);
-        if (other->is_ending && other->priority < pod->priority) {
+        const struct pod_info *other = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (other->is_deleting && other->priority < pod->priority) {
             return true;
         }
         at = at->next;
@@ -36,72 +36,72 @@ bool preempt_is_awaited(const struct placement_pod *pod)
 /* Returns the node's potential victims in an array that the caller frees. *ret_used is the node's
  * usage without them and without terminating lower-priority pods, plus the nominated pods of at
  * least equal priority. */
-static size_t take_lower(const struct placement_node *node, const struct demand *demand,
-                         struct placement_pod ***ret_pods, struct room *ret_used)
+static size_t list_candidates(const struct node_info *node, const struct demand *demand,
+                         struct pod_info ***ret_pods, struct resources *ret_used)
 {
-    size_t count = 0, room = 0;
-    struct placement_pod **pods = NULL;
-    *ret_used = (struct room){.cpu_milli = 0};
-    room_add(ret_used, &node->used);
+    size_t count = 0, capacity = 0;
+    struct pod_info **pods = NULL;
+    *ret_used = (struct resources){.cpu_milli = 0};
+    resources_add(ret_used, &node->requested);
     for (struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
-        struct placement_pod *pod = TT_CONTAINER_OF(at, struct placement_pod, on_node);
+        struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
         if (pod->priority >= demand->self->priority || pod->is_daemon ||
-            (demand->topology != NULL && topology_needs(demand->topology, &pod->resident))) {
+            (demand->topology != NULL && topology_needs(demand->topology, &pod->counted))) {
             continue;
         }
-        room_take(ret_used, &pod->room);
-        if (pod->is_ending) {
+        resources_subtract(ret_used, &pod->requests);
+        if (pod->is_deleting) {
             continue;
         }
-        if (count == room) {
-            room = room > 0 ? 2 * room : 16;
-            pods = tt_xrealloc(pods, room * sizeof(struct placement_pod *));
+        if (count == capacity) {
+            capacity = capacity > 0 ? 2 * capacity : 16;
+            pods = tt_xrealloc(pods, capacity * sizeof(struct pod_info *));
         }
         pods[count++] = pod;
     }
     for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
-        const struct placement_pod *pod = TT_CONTAINER_OF(at, struct placement_pod, nomination);
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
         if (pod != demand->self && pod->priority >= demand->self->priority) {
-            room_add(ret_used, &pod->room);
+            resources_add(ret_used, &pod->requests);
         }
     }
     *ret_pods = pods;
     return count;
 }
 
-static bool fits(const struct placement_node *node, const struct room *used,
+static bool fits(const struct node_info *node, const struct resources *used,
                  const struct demand *demand)
 {
     struct tt_str extra;
-    return room_lacks(&node->all, used, demand->room, &extra) == ROOM_FITS;
+    return resources_check(&node->allocatable, used, demand->requests, &extra) == RESOURCES_FIT;
 }
 
 /* Selects the victims on one node. Returns false if preemption does not help there or needs too
  * many victims. */
-static bool try_node(struct placement_node *node, const struct demand *demand,
-                     struct preemption *ret_choice, size_t *judged)
+static bool try_node(struct node_info *node, const struct demand *demand,
+                     struct preemption *ret_choice, size_t *work)
 {
-    struct placement_pod **pods = NULL;
-    struct room used;
-    size_t count = take_lower(node, demand, &pods, &used);
+    struct pod_info **pods = NULL;
+    struct resources used;
+    size_t count = list_candidates(node, demand, &pods, &used);
     bool helps = count > 0 && fits(node, &used, demand);
     *ret_choice = (struct preemption){.node = node};
-    *judged += count + 1;
+    *work += count + 1;
     if (helps) {
-        qsort(pods, count, sizeof(struct placement_pod *), by_priority);
+        qsort(pods, count, sizeof(struct pod_info *), by_priority);
     }
     for (size_t i = 0; helps && i < count; i++) {
-        room_add(&used, &pods[i]->room);
+        resources_add(&used, &pods[i]->requests);
         if (fits(node, &used, demand)) {
             continue; /* reprieved */
         }
-        room_take(&used, &pods[i]->room);
+        resources_subtract(&used, &pods[i]->requests);
         helps = ret_choice->victim_count < PREEMPT_VICTIMS_MAX;
         if (helps) {
             ret_choice->victims[ret_choice->victim_count++] = pods[i];
         }
     }
-    room_fini(&used);
+    resources_fini(&used);
     tt_free(pods);
     return helps && ret_choice->victim_count > 0;
 }
@@ -111,8 +111,8 @@ static struct cost cost_of(const struct preemption *choice, const struct preempt
     struct cost cost = {.highest = INT64_MIN};
     guard->begin(guard->ctx);
     for (size_t i = 0; i < choice->victim_count; i++) {
-        const struct placement_pod *pod = choice->victims[i];
-        cost.guarded += guard->is_guarded(guard->ctx, pod);
+        const struct pod_info *pod = choice->victims[i];
+        cost.violations += guard->violates_budget(guard->ctx, pod);
         cost.highest = pod->priority > cost.highest ? pod->priority : cost.highest;
         cost.sum += (tt_i128)pod->priority - INT32_MIN + 1;
     }
@@ -121,27 +121,27 @@ static struct cost cost_of(const struct preemption *choice, const struct preempt
 
 static bool is_less(const struct cost *a, const struct cost *b)
 {
-    if (a->guarded != b->guarded) {
-        return a->guarded < b->guarded;
+    if (a->violations != b->violations) {
+        return a->violations < b->violations;
     }
     return a->highest != b->highest ? a->highest < b->highest : a->sum < b->sum;
 }
 
-void preempt_choose(const struct placement *placement, const struct demand *demand,
+void preempt_choose(const struct sched_cache *cache, const struct demand *demand,
                     const struct preempt_guard *guard, struct preemption *ret_choice,
-                    size_t *judged)
+                    size_t *work)
 {
-    struct cost least = {.guarded = SIZE_MAX};
+    struct cost least = {.violations = SIZE_MAX};
     size_t tried = 0;
     ret_choice->node = NULL;
-    for (size_t i = 0; i < placement->node_count && tried < PREEMPT_NODES_MAX; i++) {
+    for (size_t i = 0; i < cache->node_count && tried < PREEMPT_NODES_MAX; i++) {
         struct preemption choice;
-        ++*judged;
-        if (!ranking_allows(placement->nodes[i], demand)) {
+        ++*work;
+        if (!ranking_allows(cache->nodes[i], demand)) {
             continue;
         }
         tried++;
-        if (!try_node(placement->nodes[i], demand, &choice, judged)) {
+        if (!try_node(cache->nodes[i], demand, &choice, work)) {
             continue;
         }
         struct cost cost = cost_of(&choice, guard);

@@ -17,23 +17,23 @@
 enum { PREEMPT_VICTIMS_MAX = 48, PREEMPT_NODES_MAX = 200 /* candidates examined in detail */ };
 
 struct preemption {
-    struct placement_node *node;                        /* NULL: preemption would not help */
-    struct placement_pod *victims[PREEMPT_VICTIMS_MAX];
+    struct node_info *node;                        /* NULL: preemption would not help */
+    struct pod_info *victims[PREEMPT_VICTIMS_MAX];
     size_t victim_count;
 };
 struct preempt_guard {
     /* Starts a new set of victims. */
     void (*begin)(void *ctx);
     /* Reports whether adding the pod to the current set of victims violates a budget. */
-    bool (*is_guarded)(void *ctx, const struct placement_pod *pod);
+    bool (*violates_budget)(void *ctx, const struct pod_info *pod);
     void *ctx;
 };
 /* Selects the node and the victims. Adds the number of pods and nodes examined to *work. */
-void preempt_choose(const struct placement *placement, const struct demand *demand,
+void preempt_choose(const struct sched_cache *cache, const struct demand *demand,
                     const struct preempt_guard *guard, struct preemption *ret_choice,
-                    size_t *judged);
+                    size_t *work);
 /* Reports whether lower-priority pods are still terminating on the pod's nominated node, so that
  * the pod only needs to wait. */
-bool preempt_is_awaited(const struct placement_pod *pod);
+bool preempt_is_pending(const struct pod_info *pod);
 
 #endif

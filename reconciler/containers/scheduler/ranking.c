@@ -7,7 +7,7 @@
 
 enum {
     RANKINGS_MAX = 8,
-    NODE_WISH = 2000, /* a full node affinity match equals two empty nodes */
+    NODE_AFFINITY_SCORE = 2000, /* a full node affinity match equals two empty nodes */
 };
 
 struct rankings {
@@ -39,42 +39,42 @@ void rankings_begin(struct rankings *rankings)
 /* ---- one node ---- */
 
 /* Sums the node's requests and those of nominated pods of at least equal priority. */
-static void room_taken(const struct ranking *ranking, const struct placement_node *node,
-                       struct room *ret_taken)
+static void sum_reserved(const struct ranking *ranking, const struct node_info *node,
+                       struct resources *ret_taken)
 {
-    *ret_taken = (struct room){.cpu_milli = 0};
-    room_add(ret_taken, &node->used);
+    *ret_taken = (struct resources){.cpu_milli = 0};
+    resources_add(ret_taken, &node->requested);
     for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
-        const struct placement_pod *pod = TT_CONTAINER_OF(at, struct placement_pod, nomination);
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
         if (pod != ranking->self && pod->priority >= ranking->priority) {
-            room_add(ret_taken, &pod->room);
+            resources_add(ret_taken, &pod->requests);
         }
     }
 }
 
-static enum refusal judge_room(struct ranking *ranking, const struct placement_node *node)
+static enum filter_result filter_resources(struct ranking *ranking, const struct node_info *node)
 {
-    static const enum refusal lacks[] = {
-        [ROOM_FITS] = FITS,        [ROOM_CPU] = NO_CPU,     [ROOM_MEMORY] = NO_MEMORY,
-        [ROOM_PODS] = NO_POD_SLOT, [ROOM_EXTRA] = NO_EXTRA, [ROOM_PORT] = PORT_TAKEN,
+    static const enum filter_result lacks[] = {
+        [RESOURCES_FIT] = FITS,        [RESOURCES_NO_CPU] = NO_CPU,     [RESOURCES_NO_MEMORY] = NO_MEMORY,
+        [RESOURCES_NO_PODS] = NO_POD_SLOT, [RESOURCES_NO_EXTRA] = NO_EXTRA, [RESOURCES_NO_PORT] = PORT_TAKEN,
     };
     if (tt_list_empty(&node->nominees)) {
-        return lacks[room_lacks(&node->all, &node->used, &ranking->room, &ranking->extra)];
+        return lacks[resources_check(&node->allocatable, &node->requested, &ranking->requests, &ranking->extra)];
     }
-    struct room taken;
-    room_taken(ranking, node, &taken);
-    enum room_lack lack = room_lacks(&node->all, &taken, &ranking->room, &ranking->extra);
-    room_fini(&taken);
+    struct resources taken;
+    sum_reserved(ranking, node, &taken);
+    enum resources_fit lack = resources_check(&node->allocatable, &taken, &ranking->requests, &ranking->extra);
+    resources_fini(&taken);
     return lacks[lack];
 }
 
-static enum refusal judge_node(const struct placement_node *node, const struct tt_view *pod,
+static enum filter_result filter_node(const struct node_info *node, const struct tt_view *pod,
                                const struct affinity *affinity, struct tt_str only)
 {
     if (!node->is_ready) {
         return NOT_READY;
     }
-    if (node->is_closed) {
+    if (node->is_cordoned) {
         return UNSCHEDULABLE;
     }
     if (!affinity_tolerates(pod, node->taints)) {
@@ -89,22 +89,22 @@ static enum refusal judge_node(const struct placement_node *node, const struct t
     return FITS;
 }
 
-static enum refusal judge_topology(const struct topology *topology,
-                                   const struct placement_node *node)
+static enum filter_result filter_topology(const struct topology *topology,
+                                   const struct node_info *node)
 {
-    static const enum refusal lacks[] = {
-        [TOPOLOGY_FITS] = FITS,         [TOPOLOGY_TOO_FAR] = TOO_FAR,
-        [TOPOLOGY_TOO_NEAR] = TOO_NEAR, [TOPOLOGY_REFUSED] = UNWELCOME,
-        [TOPOLOGY_UNEVEN] = UNEVEN,     [TOPOLOGY_UNLABELLED] = UNLABELLED,
+    static const enum filter_result lacks[] = {
+        [TOPOLOGY_FITS] = FITS,         [TOPOLOGY_AFFINITY] = AFFINITY_MISMATCH,
+        [TOPOLOGY_ANTI_AFFINITY] = ANTI_AFFINITY_MISMATCH, [TOPOLOGY_EXISTING_ANTI] = EXISTING_ANTI_AFFINITY,
+        [TOPOLOGY_SKEW] = SKEW_EXCEEDED,     [TOPOLOGY_UNLABELLED] = UNLABELLED,
     };
-    return topology != NULL ? lacks[topology_judge(topology, node->index)] : FITS;
+    return topology != NULL ? lacks[topology_filter(topology, node->index)] : FITS;
 }
 
-bool ranking_allows(const struct placement_node *node, const struct demand *demand)
+bool ranking_allows(const struct node_info *node, const struct demand *demand)
 {
     struct affinity affinity = affinity_of(demand->pod);
-    return judge_node(node, demand->pod, &affinity, demand->node) == FITS &&
-           judge_topology(demand->topology, node) == FITS;
+    return filter_node(node, demand->pod, &affinity, demand->node) == FITS &&
+           filter_topology(demand->topology, node) == FITS;
 }
 
 /* Returns left / whole in thousandths. The pod fits, so both values fit in 64 bits. */
@@ -115,24 +115,24 @@ static double share(tt_i128 left, tt_i128 whole)
 
 /* Scores a feasible node: the thousandths of its scarcer resource that remain after the pod, minus
  * a penalty per existing pod. */
-static double score(const struct room *wanted, const struct placement_node *node)
+static double score(const struct resources *requests, const struct node_info *node)
 {
-    const struct room *all = &node->all;
-    const struct room *used = &node->used;
-    double cpu = share(all->cpu_milli - used->cpu_milli - wanted->cpu_milli, all->cpu_milli);
-    double memory = share(all->memory - used->memory - wanted->memory, all->memory);
+    const struct resources *all = &node->allocatable;
+    const struct resources *used = &node->requested;
+    double cpu = share(all->cpu_milli - used->cpu_milli - requests->cpu_milli, all->cpu_milli);
+    double memory = share(all->memory - used->memory - requests->memory, all->memory);
     return (cpu < memory ? cpu : memory) - 20 * (double)(int64_t)used->pods;
 }
 
-static void count_refusal(struct ranking *ranking, const struct placement_node *node,
-                          enum refusal refusal)
+static void count_rejection(struct ranking *ranking, const struct node_info *node,
+                          enum filter_result result)
 {
-    tt_i128 cpu_milli = node->all.cpu_milli - node->used.cpu_milli;
-    tt_i128 memory = node->all.memory - node->used.memory;
-    ranking->refusals[refusal]++;
-    if (refusal == NO_CPU && cpu_milli > ranking->cpu_milli_free) {
+    tt_i128 cpu_milli = node->allocatable.cpu_milli - node->requested.cpu_milli;
+    tt_i128 memory = node->allocatable.memory - node->requested.memory;
+    ranking->rejections[result]++;
+    if (result == NO_CPU && cpu_milli > ranking->cpu_milli_free) {
         ranking->cpu_milli_free = cpu_milli;
-    } else if (refusal == NO_MEMORY && memory > ranking->memory_free) {
+    } else if (result == NO_MEMORY && memory > ranking->memory_free) {
         ranking->memory_free = memory;
     }
 }
@@ -161,25 +161,25 @@ static void sift_down(struct ranking *ranking, size_t at)
     heap[at] = moved;
 }
 
-static void judge_all(struct ranking *ranking, const struct placement *placement,
+static void rank_nodes(struct ranking *ranking, const struct sched_cache *cache,
                       struct tt_str only)
 {
-    if (ranking->heap_size < placement->node_count) {
-        ranking->heap_size = placement->node_count;
+    if (ranking->heap_size < cache->node_count) {
+        ranking->heap_size = cache->node_count;
         ranking->heap = tt_xrealloc(ranking->heap, ranking->heap_size * sizeof *ranking->heap);
     }
     struct affinity affinity = affinity_of(&ranking->pod);
-    for (size_t i = 0; i < placement->node_count; i++) {
-        struct placement_node *node = placement->nodes[i];
-        enum refusal refusal = judge_node(node, &ranking->pod, &affinity, only);
-        refusal = refusal == FITS ? judge_room(ranking, node) : refusal;
-        if (refusal != FITS) {
-            count_refusal(ranking, node, refusal);
+    for (size_t i = 0; i < cache->node_count; i++) {
+        struct node_info *node = cache->nodes[i];
+        enum filter_result result = filter_node(node, &ranking->pod, &affinity, only);
+        result = result == FITS ? filter_resources(ranking, node) : result;
+        if (result != FITS) {
+            count_rejection(ranking, node, result);
             continue;
         }
-        double wish = NODE_WISH * affinity_wish(&affinity, node->view.root);
+        double preference = NODE_AFFINITY_SCORE * affinity_score(&affinity, node->view.root);
         ranking->heap[ranking->count++] = (struct ranked){
-            .node = node, .score = score(&ranking->room, node) + wish, .wish = wish};
+            .node = node, .score = score(&ranking->requests, node) + preference, .preference = preference};
     }
     for (size_t i = ranking->count / 2; i-- > 0;) {
         sift_down(ranking, i);
@@ -188,20 +188,20 @@ static void judge_all(struct ranking *ranking, const struct placement *placement
 
 /* Returns the top node once its score is current. Pods assumed since the last evaluation may have
  * lowered or filled it. */
-static struct placement_node *best_of(struct ranking *ranking, size_t *judged)
+static struct node_info *best_of(struct ranking *ranking, size_t *work)
 {
     while (ranking->count > 0) {
         struct ranked *first = &ranking->heap[0];
-        enum refusal refusal = judge_room(ranking, first->node);
-        double now = refusal == FITS ? score(&ranking->room, first->node) + first->wish : 0;
-        ++*judged;
-        if (refusal == FITS && now >= first->score) {
+        enum filter_result result = filter_resources(ranking, first->node);
+        double now = result == FITS ? score(&ranking->requests, first->node) + first->preference : 0;
+        ++*work;
+        if (result == FITS && now >= first->score) {
             return first->node;
         }
-        if (refusal == FITS) {
+        if (result == FITS) {
             first->score = now;
         } else {
-            count_refusal(ranking, first->node, refusal);
+            count_rejection(ranking, first->node, result);
             *first = ranking->heap[--ranking->count];
         }
         sift_down(ranking, 0);
@@ -211,27 +211,27 @@ static struct placement_node *best_of(struct ranking *ranking, size_t *judged)
 
 /* Returns the best node for a pod with inter-pod terms, by evaluating every node with enough
  * resources. */
-static struct placement_node *best_among_others(struct ranking *ranking, size_t *judged)
+static struct node_info *best_with_topology(struct ranking *ranking, size_t *work)
 {
     struct ranked best = {.node = NULL};
-    *judged += ranking->count;
+    *work += ranking->count;
     topology_count(ranking->topology);
-    memset(&ranking->refusals[TOO_FAR], 0, (REFUSALS - TOO_FAR) * sizeof *ranking->refusals);
+    memset(&ranking->rejections[AFFINITY_MISMATCH], 0, (FILTER_RESULTS - AFFINITY_MISMATCH) * sizeof *ranking->rejections);
     for (size_t i = ranking->count; i-- > 0;) {
         struct ranked *at = &ranking->heap[i];
-        enum refusal refusal = judge_room(ranking, at->node);
-        if (refusal != FITS) { /* permanent: free resources only shrink */
-            count_refusal(ranking, at->node, refusal);
+        enum filter_result result = filter_resources(ranking, at->node);
+        if (result != FITS) { /* permanent: free resources only shrink */
+            count_rejection(ranking, at->node, result);
             *at = ranking->heap[--ranking->count];
             continue;
         }
-        refusal = judge_topology(ranking->topology, at->node);
-        if (refusal != FITS) {
-            count_refusal(ranking, at->node, refusal);
+        result = filter_topology(ranking->topology, at->node);
+        if (result != FITS) {
+            count_rejection(ranking, at->node, result);
             continue;
         }
-        at->score = score(&ranking->room, at->node) + at->wish +
-                    topology_wish(ranking->topology, at->node->index);
+        at->score = score(&ranking->requests, at->node) + at->preference +
+                    topology_score(ranking->topology, at->node->index);
         if (best.node == NULL || is_better(at, &best)) {
             best = *at;
         }
@@ -245,19 +245,19 @@ static struct placement_node *best_among_others(struct ranking *ranking, size_t 
  * anti-affinity terms match the pod. */
 static bool has_same_topology(const struct ranking *ranking, const struct demand *demand)
 {
-    const struct resident *resident = &demand->self->resident;
-    if (ranking->topology == NULL || !topology_matters(resident)) {
-        return ranking->topology == NULL && !topology_matters(resident);
+    const struct counted_pod *counted = &demand->self->counted;
+    if (ranking->topology == NULL || !topology_applies(counted)) {
+        return ranking->topology == NULL && !topology_applies(counted);
     }
-    return ranking->self->resident.cohort == resident->cohort &&
-           ranking->refuser_count == resident->cohort->refuser_count &&
+    return ranking->self->counted.cohort == counted->cohort &&
+           ranking->anti_affinity_count == counted->cohort->anti_affinity_count &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.topologySpreadConstraints");
 }
 
 static bool serves(const struct ranking *ranking, const struct demand *demand)
 {
-    return ranking->is_shared && ranking->room.cpu_milli == demand->room->cpu_milli &&
-           ranking->room.memory == demand->room->memory && has_same_topology(ranking, demand) &&
+    return ranking->is_shared && ranking->requests.cpu_milli == demand->requests->cpu_milli &&
+           ranking->requests.memory == demand->requests->memory && has_same_topology(ranking, demand) &&
            ranking->priority == demand->self->priority &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.nodeSelector") &&
            tt_view_has_same(&ranking->pod, demand->pod, "spec.affinity") &&
@@ -274,34 +274,34 @@ static struct ranking *find(struct rankings *rankings, const struct demand *dema
     return NULL;
 }
 
-struct placement_node *rankings_choose(struct rankings *rankings, const struct placement *placement,
+struct node_info *rankings_choose(struct rankings *rankings, const struct sched_cache *cache,
                                        const struct demand *demand,
-                                       const struct ranking **ret_ranking, size_t *judged)
+                                       const struct ranking **ret_ranking, size_t *work)
 {
-    const struct room *room = demand->room;
-    bool is_shared = demand->node.len == 0 && room->extras == NULL && room->ports == NULL &&
+    const struct resources *requests = demand->requests;
+    bool is_shared = demand->node.len == 0 && requests->extras == NULL && requests->ports == NULL &&
                      demand->self->nominee == NULL;
     struct ranking *ranking = is_shared ? find(rankings, demand) : NULL;
     if (ranking == NULL) {
-        const struct resident *resident = &demand->self->resident;
+        const struct counted_pod *counted = &demand->self->counted;
         ranking = &rankings->kept[rankings->next++ % RANKINGS_MAX];
         topology_free(ranking->topology);
         *ranking = (struct ranking){.pod = *demand->pod,
-                                    .room = *room,
+                                    .requests = *requests,
                                     .priority = demand->self->priority,
                                     .self = demand->self,
                                     .is_shared = is_shared,
                                     .heap = ranking->heap,
                                     .heap_size = ranking->heap_size};
-        if (topology_matters(resident)) {
-            ranking->topology = topology_new(placement, demand->pod, resident);
-            ranking->refuser_count = resident->cohort->refuser_count;
-            *judged += placement->node_count;
+        if (topology_applies(counted)) {
+            ranking->topology = topology_new(cache, demand->pod, counted);
+            ranking->anti_affinity_count = counted->cohort->anti_affinity_count;
+            *work += cache->node_count;
         }
-        judge_all(ranking, placement, demand->node);
-        *judged += placement->node_count;
+        rank_nodes(ranking, cache, demand->node);
+        *work += cache->node_count;
     }
     *ret_ranking = ranking;
-    return ranking->topology != NULL ? best_among_others(ranking, judged)
-                                     : best_of(ranking, judged);
+    return ranking->topology != NULL ? best_with_topology(ranking, work)
+                                     : best_of(ranking, work);
 }

@@ -15,7 +15,7 @@
 
 #include "reconciler/containers/scheduler/topology.h"
 
-enum refusal {
+enum filter_result {
     FITS,
     NOT_READY,
     UNSCHEDULABLE,
@@ -27,47 +27,47 @@ enum refusal {
     NO_POD_SLOT,
     NO_EXTRA,
     PORT_TAKEN,
-    TOO_FAR,
-    TOO_NEAR,
-    UNWELCOME,
-    UNEVEN,
+    AFFINITY_MISMATCH,
+    ANTI_AFFINITY_MISMATCH,
+    EXISTING_ANTI_AFFINITY,
+    SKEW_EXCEEDED,
     UNLABELLED,
-    REFUSALS
+    FILTER_RESULTS
 };
 
 /* The scheduling requirements of a pod. */
 struct demand {
     const struct tt_view *pod;        /* borrowed; for its selector and tolerations */
-    const struct room *room;          /* borrowed */
+    const struct resources *requests;          /* borrowed */
     struct tt_str node;               /* the node of its volumes; "": any */
-    const struct placement_pod *self; /* borrowed; its own nomination does not count as usage */
+    const struct pod_info *self; /* borrowed; its own nomination does not count as usage */
     const struct topology *topology;  /* borrowed from its ranking; may be NULL */
 };
 struct ranked {
-    struct placement_node *node; /* borrowed */
+    struct node_info *node; /* borrowed */
     double score;                /* when last evaluated; may be lower now */
-    double wish;                 /* the node affinity part of `score` */
+    double preference;                 /* the node affinity part of `score` */
 };
 /* The ranked nodes for pods with the same requirements. */
 struct ranking {
     struct tt_view pod;               /* the first of those pods */
-    struct room room;                 /* per pod; the maps are borrowed */
+    struct resources requests;                 /* per pod; the maps are borrowed */
     int64_t priority;                 /* nominations of lower priority are ignored */
-    const struct placement_pod *self; /* borrowed; the pod it was built for */
+    const struct pod_info *self; /* borrowed; the pod it was built for */
     bool is_shared;                   /* other pods may use it */
     struct topology *topology;        /* owned; NULL: no inter-pod terms apply */
-    size_t refuser_count;             /* of its cohort when `topology` was built */
+    size_t anti_affinity_count;             /* of its cohort when `topology` was built */
     struct ranked *heap;              /* owned heap of feasible nodes; with a topology, an unordered list of nodes with enough resources */
     size_t heap_size;                 /* capacity of `heap` */
     size_t count;
-    size_t refusals[REFUSALS];        /* nodes per filter result; exact if none fits */
+    size_t rejections[FILTER_RESULTS];        /* nodes per filter result; exact if none fits */
     struct tt_str extra;    /* an insufficient extended resource; may be empty */
     tt_i128 cpu_milli_free; /* the most free CPU on a node that lacks CPU */
     tt_i128 memory_free;    /* the most free bytes on a node that lacks memory */
 };
 
 /* Reports whether the node passes every filter except resources. */
-bool ranking_allows(const struct placement_node *node, const struct demand *demand);
+bool ranking_allows(const struct node_info *node, const struct demand *demand);
 
 struct rankings;
 struct rankings *rankings_new(void);
@@ -78,8 +78,8 @@ void rankings_begin(struct rankings *rankings);
 /* Returns the best node for the pod; the caller must charge it before the next call. Returns NULL
  * if none fits, with the reasons in *ret_ranking, which is valid until the next call. Adds the
  * number of nodes examined to *work. */
-struct placement_node *rankings_choose(struct rankings *rankings, const struct placement *placement,
+struct node_info *rankings_choose(struct rankings *rankings, const struct sched_cache *cache,
                                        const struct demand *demand,
-                                       const struct ranking **ret_ranking, size_t *judged);
+                                       const struct ranking **ret_ranking, size_t *work);
 
 #endif

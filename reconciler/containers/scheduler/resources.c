@@ -80,19 +80,19 @@ static bool is_extra(const char *name)
 }
 
 /* Reads one resource list. The caller sets `pods`. */
-static void read_resources(yyjson_val *resources, struct room *room)
+static void read_resources(yyjson_val *resources, struct resources *res)
 {
     size_t index;
     size_t count;
     yyjson_val *key;
     yyjson_val *value;
-    room->cpu_milli = amount_of(yyjson_obj_get(resources, "cpu"), true);
-    room->memory = amount_of(yyjson_obj_get(resources, "memory"), false);
+    res->cpu_milli = amount_of(yyjson_obj_get(resources, "cpu"), true);
+    res->memory = amount_of(yyjson_obj_get(resources, "memory"), false);
     yyjson_obj_foreach(resources, index, count, key, value)
     {
         tt_i128 amount = is_extra(yyjson_get_str(key)) ? amount_of(value, false) : 0;
         if (amount > 0) {
-            set_count(&room->extras, tt_json_str_of(key), amount);
+            set_count(&res->extras, tt_json_str_of(key), amount);
         }
     }
 }
@@ -110,12 +110,12 @@ static struct tt_str port_key(struct tt_str protocol, int64_t number, const char
     return tt_str_c(out);
 }
 
-static void take_port(struct room *room, struct tt_str key)
+static void take_port(struct resources *res, struct tt_str key)
 {
-    set_count(&room->ports, key, count_of(room->ports, key) + 1);
+    set_count(&res->ports, key, count_of(res->ports, key) + 1);
 }
 
-static void read_ports(yyjson_val *container, struct room *room)
+static void read_ports(yyjson_val *container, struct resources *res)
 {
     size_t index;
     size_t count;
@@ -129,93 +129,93 @@ static void read_ports(yyjson_val *container, struct room *room)
         char key[PORT_KEY_SIZE];
         (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(address));
         if (number > 0 && number <= UINT16_MAX) {
-            take_port(room, port_key(protocol, number, ANY_PORT, key));
-            take_port(room, port_key(protocol, number, address.len > 0 ? text : EVERYWHERE, key));
+            take_port(res, port_key(protocol, number, ANY_PORT, key));
+            take_port(res, port_key(protocol, number, address.len > 0 ? text : EVERYWHERE, key));
         }
     }
 }
 
 /* Raises `res` to at least `one` plus `others`. */
-static void raise_for(struct room *room, const struct room *one, const struct room *others)
+static void raise_for(struct resources *res, const struct resources *one, const struct resources *others)
 {
     struct tt_str name;
     void *amount;
-    room->cpu_milli = larger(room->cpu_milli, one->cpu_milli + others->cpu_milli);
-    room->memory = larger(room->memory, one->memory + others->memory);
+    res->cpu_milli = larger(res->cpu_milli, one->cpu_milli + others->cpu_milli);
+    res->memory = larger(res->memory, one->memory + others->memory);
     for (size_t i = 0; one->extras != NULL && tt_map_next(one->extras, &i, &name, &amount);) {
         tt_i128 sum = *(const tt_i128 *)amount + count_of(others->extras, name);
-        set_count(&room->extras, name, larger(count_of(room->extras, name), sum));
+        set_count(&res->extras, name, larger(count_of(res->extras, name), sum));
     }
 }
 
 /* Adds the init containers. They run one at a time, alongside the sidecars that started earlier. */
-static void add_init_containers(yyjson_val *list, struct room *room)
+static void add_init_containers(yyjson_val *list, struct resources *res)
 {
     size_t index;
     size_t count;
     yyjson_val *container;
-    const struct room none = {.cpu_milli = 0};
-    struct room sidecars = {.cpu_milli = 0};
-    struct room peak = {.cpu_milli = 0};
+    const struct resources none = {.cpu_milli = 0};
+    struct resources sidecars = {.cpu_milli = 0};
+    struct resources peak = {.cpu_milli = 0};
     yyjson_arr_foreach(list, index, count, container)
     {
-        struct room one = {.cpu_milli = 0};
+        struct resources one = {.cpu_milli = 0};
         read_resources(tt_json_get(container, "resources.requests"), &one);
-        if (tt_pod_goes_on(container)) {
+        if (tt_pod_is_sidecar(container)) {
             read_ports(container, &one);
-            room_add(&sidecars, &one);
+            resources_add(&sidecars, &one);
         } else {
             raise_for(&peak, &one, &sidecars);
         }
-        room_fini(&one);
+        resources_fini(&one);
     }
-    room_add(room, &sidecars);
-    raise_for(room, &peak, &none);
-    room_fini(&sidecars);
-    room_fini(&peak);
+    resources_add(res, &sidecars);
+    raise_for(res, &peak, &none);
+    resources_fini(&sidecars);
+    resources_fini(&peak);
 }
 
-void room_of_pod(const struct tt_view *pod, struct room *ret_room)
+void resources_of_pod(const struct tt_view *pod, struct resources *ret_res)
 {
     size_t index;
     size_t count;
     yyjson_val *container;
-    *ret_room = (struct room){.cpu_milli = 0};
+    *ret_res = (struct resources){.cpu_milli = 0};
     yyjson_arr_foreach(tt_json_get(pod->root, "spec.containers"), index, count, container)
     {
-        struct room one = {.cpu_milli = 0};
+        struct resources one = {.cpu_milli = 0};
         read_resources(tt_json_get(container, "resources.requests"), &one);
         read_ports(container, &one);
-        room_add(ret_room, &one);
-        room_fini(&one);
+        resources_add(ret_res, &one);
+        resources_fini(&one);
     }
-    add_init_containers(tt_json_get(pod->root, "spec.initContainers"), ret_room);
-    struct room beyond = {.cpu_milli = 0};
-    read_resources(tt_json_get(pod->root, "spec.overhead"), &beyond);
-    room_add(ret_room, &beyond);
-    room_fini(&beyond);
-    ret_room->pods = 1;
+    add_init_containers(tt_json_get(pod->root, "spec.initContainers"), ret_res);
+    struct resources overhead = {.cpu_milli = 0};
+    read_resources(tt_json_get(pod->root, "spec.overhead"), &overhead);
+    resources_add(ret_res, &overhead);
+    resources_fini(&overhead);
+    ret_res->pods = 1;
 }
 
-void room_of_node(const struct tt_view *node, struct room *ret_room)
+void resources_of_node(const struct tt_view *node, struct resources *ret_res)
 {
     yyjson_val *allocatable = tt_json_get(node->root, "status.allocatable");
-    *ret_room = (struct room){.cpu_milli = 0};
-    read_resources(allocatable, ret_room);
-    ret_room->pods = amount_of(yyjson_obj_get(allocatable, "pods"), false);
-    if (ret_room->pods == 0) {
-        ret_room->pods = PODS_PER_NODE_DEFAULT;
+    *ret_res = (struct resources){.cpu_milli = 0};
+    read_resources(allocatable, ret_res);
+    ret_res->pods = amount_of(yyjson_obj_get(allocatable, "pods"), false);
+    if (ret_res->pods == 0) {
+        ret_res->pods = PODS_PER_NODE_DEFAULT;
     }
 }
 
-void room_fini(struct room *room)
+void resources_fini(struct resources *res)
 {
-    tt_map_free(room->extras);
-    tt_map_free(room->ports);
-    *room = (struct room){.cpu_milli = 0};
+    tt_map_free(res->extras);
+    tt_map_free(res->ports);
+    *res = (struct resources){.cpu_milli = 0};
 }
 
-void room_add(struct room *sum, const struct room *part)
+void resources_add(struct resources *sum, const struct resources *part)
 {
     sum->cpu_milli += part->cpu_milli;
     sum->memory += part->memory;
@@ -224,7 +224,7 @@ void room_add(struct room *sum, const struct room *part)
     add_counts(&sum->ports, part->ports, 1);
 }
 
-void room_take(struct room *sum, const struct room *part)
+void resources_subtract(struct resources *sum, const struct resources *part)
 {
     sum->cpu_milli -= part->cpu_milli;
     sum->memory -= part->memory;
@@ -236,13 +236,13 @@ void room_take(struct room *sum, const struct room *part)
 
 /* Reports whether an extended resource is insufficient, and returns the alphabetically first
  * one. */
-static bool lacks_extra(const struct room *all, const struct room *used, const struct room *wanted,
+static bool lacks_extra(const struct resources *all, const struct resources *used, const struct resources *requests,
                         struct tt_str *ret_name)
 {
     struct tt_str name;
     void *amount;
     bool any = false;
-    for (size_t i = 0; wanted->extras != NULL && tt_map_next(wanted->extras, &i, &name, &amount);) {
+    for (size_t i = 0; requests->extras != NULL && tt_map_next(requests->extras, &i, &name, &amount);) {
         tt_i128 left = count_of(all->extras, name) - count_of(used->extras, name);
         if (*(const tt_i128 *)amount > left && (!any || tt_str_cmp(name, *ret_name) < 0)) {
             *ret_name = name;
@@ -253,7 +253,7 @@ static bool lacks_extra(const struct room *all, const struct room *used, const s
 }
 
 /* Reports whether a port key, such as "TCP 80 10.0.0.1", conflicts with a used port. */
-static bool is_taken(const struct room *used, struct tt_str port)
+static bool is_taken(const struct resources *used, struct tt_str port)
 {
     char text[PORT_KEY_SIZE];
     struct tt_str rest = port;
@@ -272,35 +272,35 @@ static bool is_taken(const struct room *used, struct tt_str port)
     return count_of(used->ports, port) > 0 || count_of(used->ports, other) > 0;
 }
 
-static bool lacks_port(const struct room *used, const struct room *wanted)
+static bool lacks_port(const struct resources *used, const struct resources *requests)
 {
     struct tt_str port;
     void *count;
     bool any = false;
     for (size_t i = 0;
-         !any && wanted->ports != NULL && tt_map_next(wanted->ports, &i, &port, &count);) {
+         !any && requests->ports != NULL && tt_map_next(requests->ports, &i, &port, &count);) {
         any = is_taken(used, port);
     }
     return any;
 }
 
-enum room_lack room_lacks(const struct room *all, const struct room *used,
-                          const struct room *wanted, struct tt_str *ret_extra)
+enum resources_fit resources_check(const struct resources *all, const struct resources *used,
+                          const struct resources *requests, struct tt_str *ret_extra)
 {
-    if (wanted->cpu_milli > all->cpu_milli - used->cpu_milli) {
-        return ROOM_CPU;
+    if (requests->cpu_milli > all->cpu_milli - used->cpu_milli) {
+        return RESOURCES_NO_CPU;
     }
-    if (wanted->memory > all->memory - used->memory) {
-        return ROOM_MEMORY;
+    if (requests->memory > all->memory - used->memory) {
+        return RESOURCES_NO_MEMORY;
     }
-    if (wanted->pods > all->pods - used->pods) {
-        return ROOM_PODS;
+    if (requests->pods > all->pods - used->pods) {
+        return RESOURCES_NO_PODS;
     }
-    if (lacks_extra(all, used, wanted, ret_extra)) {
-        return ROOM_EXTRA;
+    if (lacks_extra(all, used, requests, ret_extra)) {
+        return RESOURCES_NO_EXTRA;
     }
-    if (lacks_port(used, wanted)) {
-        return ROOM_PORT;
+    if (lacks_port(used, requests)) {
+        return RESOURCES_NO_PORT;
     }
-    return ROOM_FITS;
+    return RESOURCES_FIT;
 }

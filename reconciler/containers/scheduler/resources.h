@@ -14,7 +14,7 @@
 #include "base/map.h"
 #include "reconciler/engine/pass.h"
 
-struct room {
+struct resources {
     tt_i128 cpu_milli; /* thousandths of a core */
     tt_i128 memory;    /* bytes */
     tt_i128 pods;      /* a count; 1 for one pod */
@@ -24,17 +24,17 @@ struct room {
 };
 /* Computes a pod's requests: the sum over its containers or, if larger, the largest init container,
  * plus its overhead. Negative amounts count as 0. */
-void room_of_pod(const struct tt_view *pod, struct room *ret_room);
-void room_of_node(const struct tt_view *node, struct room *ret_room); /* status.allocatable */
-void room_fini(struct room *room);                                    /* leaves it empty and reusable */
-void room_add(struct room *sum, const struct room *part);
-void room_take(struct room *sum, const struct room *part); /* `part` must have been added */
+void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
+void resources_of_node(const struct tt_view *node, struct resources *ret_res); /* status.allocatable */
+void resources_fini(struct resources *res);                                    /* leaves it empty and reusable */
+void resources_add(struct resources *sum, const struct resources *part);
+void resources_subtract(struct resources *sum, const struct resources *part); /* `part` must have been added */
 
-enum room_lack { ROOM_FITS, ROOM_CPU, ROOM_MEMORY, ROOM_PODS, ROOM_EXTRA, ROOM_PORT };
+enum resources_fit { RESOURCES_FIT, RESOURCES_NO_CPU, RESOURCES_NO_MEMORY, RESOURCES_NO_PODS, RESOURCES_NO_EXTRA, RESOURCES_NO_PORT };
 /* Returns the first resource of which `requests` exceeds `all` minus `used`. For
  * RESOURCES_NO_EXTRA, *ret_extra is the alphabetically first such name, borrowed from
  * `requests`. */
-enum room_lack room_lacks(const struct room *all, const struct room *used,
-                          const struct room *wanted, struct tt_str *ret_extra);
+enum resources_fit resources_check(const struct resources *all, const struct resources *used,
+                          const struct resources *requests, struct tt_str *ret_extra);
 
 #endif

@@ -25,12 +25,12 @@
 
 enum {
     BIND_MAX = 100,
-    JUDGEMENTS_MAX = 100000, /* node evaluations per pass: a few milliseconds */
-    POD_JUDGEMENTS = 100,    /* cost of reading a pod, in node evaluations */
-    GO_ON_MS = 1,
+    WORK_MAX = 100000, /* node evaluations per pass: a few milliseconds */
+    POD_WORK = 100,    /* cost of reading a pod, in node evaluations */
+    CONTINUE_MS = 1,
 };
 
-static const char *const refusal_texts[REFUSALS] = {
+static const char *const filter_messages[FILTER_RESULTS] = {
     "fit",
     "not ready",
     "unschedulable",
@@ -54,24 +54,24 @@ static const char uncounted_text[] =
 
 struct scheduler {
     struct tt_controller base;   /* first member */
-    struct placement *placement; /* owned */
+    struct sched_cache *cache; /* owned */
     struct rankings *rankings;   /* owned; valid for one pass */
 };
-struct schedule_plan {
-    struct placement *placement; /* borrowed */
+struct schedule_pass {
+    struct sched_cache *cache; /* borrowed */
     struct rankings *rankings;   /* borrowed */
     struct tt_pass *pass;        /* borrowed */
     size_t run;                  /* below SCHED_RUNS */
     struct tt_view pod;          /* the current pod; item NULL: unreadable */
     struct claims claims;        /* of the current pod */
-    struct room *room;           /* borrowed; of the current pod */
-    struct placement_pod *self;  /* the current pod's cache entry */
-    const char *trouble;         /* why no node was evaluated; NULL: nodes were */
-    const struct ranking *seen;  /* filter results for the current pod */
+    struct resources *requests;           /* borrowed; of the current pod */
+    struct pod_info *self;  /* the current pod's cache entry */
+    const char *problem;         /* why no node was evaluated; NULL: nodes were */
+    const struct ranking *ranking;  /* filter results for the current pod */
     struct budget *budgets;      /* in the pass's arena */
     size_t budget_count;
     bool has_budgets;            /* `budgets` was read in this pass */
-    size_t judged;               /* node evaluations in this pass */
+    size_t work;               /* node evaluations in this pass */
 };
 
 /* A PodDisruptionBudget. */
@@ -85,13 +85,13 @@ struct budget {
 /* Returns the key of a run: "0", "1" and so on. */
 static char key_of(size_t run)
 {
-    _Static_assert(PLACEMENT_RUNS <= 10, "one digit");
+    _Static_assert(SCHED_RUNS <= 10, "one digit");
     return (char)('0' + run);
 }
 
 static size_t run_of(struct tt_str key)
 {
-    TT_ASSERT(key.len == 1 && key.ptr[0] >= '0' && key.ptr[0] < '0' + PLACEMENT_RUNS);
+    TT_ASSERT(key.len == 1 && key.ptr[0] >= '0' && key.ptr[0] < '0' + SCHED_RUNS);
     return (size_t)(key.ptr[0] - '0');
 }
 
@@ -121,61 +121,61 @@ static bool same_reasons(struct tt_str a, struct tt_str b)
     }
 }
 
-static void write_lack(struct tt_buf *text, tt_i128 wanted, tt_i128 free, const char *unit)
+static void write_amounts(struct tt_buf *text, tt_i128 requested, tt_i128 free, const char *unit)
 {
-    wanted = wanted < INT64_MAX ? wanted : INT64_MAX; /* users may request any amount */
-    tt_buf_printf(text, " (requested %lld%s, at most %lld%s free)", (long long)wanted, unit,
+    requested = requested < INT64_MAX ? requested : INT64_MAX; /* users may request any amount */
+    tt_buf_printf(text, " (requested %lld%s, at most %lld%s free)", (long long)requested, unit,
                   (long long)free, unit);
 }
 
 /* Appends the requested and free amounts, in fixed units so that same_reasons can ignore them. */
-static void write_shortage(const struct schedule_plan *plan, enum refusal refusal,
+static void write_shortage(const struct schedule_pass *rec, enum filter_result result,
                            struct tt_buf *text)
 {
     enum { MEBIBYTE = 1 << 20 };
-    if (refusal == NO_CPU) {
-        write_lack(text, plan->room->cpu_milli, plan->seen->cpu_milli_free, "m");
-    } else if (refusal == NO_MEMORY) {
-        write_lack(text, (plan->room->memory + MEBIBYTE - 1) / MEBIBYTE,
-                   plan->seen->memory_free / MEBIBYTE, "Mi");
+    if (result == NO_CPU) {
+        write_amounts(text, rec->requests->cpu_milli, rec->ranking->cpu_milli_free, "m");
+    } else if (result == NO_MEMORY) {
+        write_amounts(text, (rec->requests->memory + MEBIBYTE - 1) / MEBIBYTE,
+                   rec->ranking->memory_free / MEBIBYTE, "Mi");
     }
 }
 
-static void write_reasons(const struct schedule_plan *plan, struct tt_buf *text)
+static void write_reasons(const struct schedule_pass *rec, struct tt_buf *text)
 {
-    tt_buf_printf(text, "0/%zu nodes are available:", plan->placement->node_count);
-    if (plan->trouble != NULL) {
-        tt_buf_printf(text, " %s,", plan->trouble);
+    tt_buf_printf(text, "0/%zu nodes are available:", rec->cache->node_count);
+    if (rec->problem != NULL) {
+        tt_buf_printf(text, " %s,", rec->problem);
         return;
     }
-    for (size_t i = FITS + 1; i < REFUSALS; i++) {
-        if (plan->seen->refusals[i] > 0) {
-            tt_buf_printf(text, " %zu %s%.*s", plan->seen->refusals[i], refusal_texts[i],
-                          TT_STR_ARG(i == NO_EXTRA ? plan->seen->extra : TT_STR("")));
-            write_shortage(plan, (enum refusal)i, text);
+    for (size_t i = FITS + 1; i < FILTER_RESULTS; i++) {
+        if (rec->ranking->rejections[i] > 0) {
+            tt_buf_printf(text, " %zu %s%.*s", rec->ranking->rejections[i], filter_messages[i],
+                          TT_STR_ARG(i == NO_EXTRA ? rec->ranking->extra : TT_STR("")));
+            write_shortage(rec, (enum filter_result)i, text);
             tt_buf_char(text, ',');
         }
     }
 }
 
-static int refuse(struct schedule_plan *plan, const struct tt_view *pod, struct tt_err *err)
+static int mark_unschedulable(struct schedule_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 4096);
-    write_reasons(plan, &text);
+    write_reasons(rec, &text);
     struct tt_str message = tt_buf_view(&text);
     message.len--; /* the last comma, or the colon if there are no nodes */
-    yyjson_val *told = tt_view_condition(pod, "PodScheduled");
-    const char *nominee = plan->self->nominee != NULL ? plan->self->nominee->name : "";
-    if (same_reasons(tt_json_str_of(yyjson_obj_get(told, "message")), message) &&
+    yyjson_val *scheduled = tt_view_condition(pod, "PodScheduled");
+    const char *nominee = rec->self->nominee != NULL ? rec->self->nominee->name : "";
+    if (same_reasons(tt_json_str_of(yyjson_obj_get(scheduled, "message")), message) &&
         tt_str_eq_c(tt_view_str(pod, "status.nominatedNodeName"), nominee)) {
         return TT_OK;
     }
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, pod, &object, err);
+    int r = tt_pass_edit(rec->pass, pod, &object, err);
     const struct tt_condition condition = {
         .type = "PodScheduled", .status = "False", .reason = "Unschedulable", .message = message};
-    if (r == TT_OK && (!tt_object_set_condition(&object, &condition, plan->pass->now_ms, false) ||
+    if (r == TT_OK && (!tt_object_set_condition(&object, &condition, rec->pass->now_ms, false) ||
                        !tt_json_set_str(object.doc, object.root, "status.nominatedNodeName",
                                         tt_str_c(nominee)))) {
         r = TT_FAIL(err, TT_ETOOLARGE, "set the PodScheduled condition: memory limit exceeded");
@@ -184,34 +184,34 @@ static int refuse(struct schedule_plan *plan, const struct tt_view *pod, struct 
         (void)tt_json_remove_path(object.root, "status.nominatedNodeName"); /* omit an empty value */
     }
     if (r == TT_OK) {
-        r = tt_pass_update(plan->pass, pod, &object, TT_PART_STATUS, err);
+        r = tt_pass_update(rec->pass, pod, &object, TT_PART_STATUS, err);
     }
     if (r == TT_OK) {
-        tt_pass_event(plan->pass, pod, TT_EVENT_WARNING, "FailedScheduling", "%.*s",
+        tt_pass_event(rec->pass, pod, TT_EVENT_WARNING, "FailedScheduling", "%.*s",
                       TT_STR_ARG(message));
     }
     return r;
 }
 
-static int bind(const struct schedule_plan *plan, const struct tt_view *pod,
-                const struct placement_node *node, struct tt_err *err)
+static int bind(const struct schedule_pass *rec, const struct tt_view *pod,
+                const struct node_info *node, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, pod, &object, err);
+    int r = tt_pass_edit(rec->pass, pod, &object, err);
     if (r != TT_OK) {
         return r;
     }
     const struct tt_condition condition = {
         .type = "PodScheduled", .status = "True", .reason = "Bound", .message = TT_STR("")};
     if (!tt_json_set_str(object.doc, object.root, "spec.nodeName", tt_str_c(node->name)) ||
-        !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
+        !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false)) {
         return TT_FAIL(err, TT_ETOOLARGE, "bind %.*s: memory limit exceeded", TT_STR_ARG(pod->ref.name));
     }
-    r = tt_pass_replace(plan->pass, pod, &object, err);
+    r = tt_pass_replace(rec->pass, pod, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    tt_pass_event(plan->pass, pod, TT_EVENT_NORMAL, "Scheduled",
+    tt_pass_event(rec->pass, pod, TT_EVENT_NORMAL, "Scheduled",
                   "Successfully assigned %.*s/%.*s to %.*s", TT_STR_ARG(pod->ref.ns),
                   TT_STR_ARG(pod->ref.name), TT_STR_ARG(tt_str_c(node->name)));
     return TT_OK;
@@ -219,29 +219,29 @@ static int bind(const struct schedule_plan *plan, const struct tt_view *pod,
 
 /* ---- preemption ---- */
 
-static int see_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int collect_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     enum { BUDGETS_STEP = 32 };
-    struct schedule_plan *plan = ctx;
-    struct tt_arena *arena = plan->pass->arena;
-    if (plan->budget_count % BUDGETS_STEP == 0) {
-        size_t count = plan->budget_count + BUDGETS_STEP;
+    struct schedule_pass *rec = ctx;
+    struct tt_arena *arena = rec->pass->arena;
+    if (rec->budget_count % BUDGETS_STEP == 0) {
+        size_t count = rec->budget_count + BUDGETS_STEP;
         struct budget *budgets = tt_arena_alloc(arena, count * sizeof *budgets);
         if (budgets == NULL) {
             return TT_FAIL(err, TT_ETOOLARGE, "there are too many PodDisruptionBudgets");
         }
-        if (plan->budget_count > 0) {
-            memcpy(budgets, plan->budgets, plan->budget_count * sizeof *budgets);
+        if (rec->budget_count > 0) {
+            memcpy(budgets, rec->budgets, rec->budget_count * sizeof *budgets);
         }
-        plan->budgets = budgets;
+        rec->budgets = budgets;
     }
-    struct budget *budget = &plan->budgets[plan->budget_count];
+    struct budget *budget = &rec->budgets[rec->budget_count];
     struct tt_view kept; /* the selector borrows from its document */
-    int r = tt_pass_view(plan->pass, view->item, &kept, err);
+    int r = tt_pass_view(rec->pass, view->item, &kept, err);
     if (r == TT_OK) {
         *budget = (struct budget){.ns = kept.ref.ns,
                                   .allowed = tt_view_i64(&kept, "status.disruptionsAllowed", 0)};
-        plan->budget_count +=
+        rec->budget_count +=
             tt_label_selector_ifrom(arena, tt_json_get(kept.root, "spec.selector"),
                                     &budget->selector, NULL) == TT_OK;
     }
@@ -250,75 +250,75 @@ static int see_budget(void *ctx, const struct tt_view *view, struct tt_err *err)
 
 static void begin_choice(void *ctx)
 {
-    struct schedule_plan *plan = ctx;
-    for (size_t i = 0; i < plan->budget_count; i++) {
-        plan->budgets[i].taken = 0;
+    struct schedule_pass *rec = ctx;
+    for (size_t i = 0; i < rec->budget_count; i++) {
+        rec->budgets[i].taken = 0;
     }
 }
 
 /* Charges the pod to its budgets and reports whether the current set of victims now exceeds one. */
-static bool is_guarded(void *ctx, const struct placement_pod *pod)
+static bool violates_budget(void *ctx, const struct pod_info *pod)
 {
-    struct schedule_plan *plan = ctx;
+    struct schedule_pass *rec = ctx;
     const struct tt_item *item =
-        plan->budget_count > 0 ? tt_version_get(plan->pass->version, pod->key) : NULL;
+        rec->budget_count > 0 ? tt_version_get(rec->pass->version, pod->key) : NULL;
     struct tt_view view;
-    bool is_too_much = false;
-    if (item == NULL || tt_pass_peek(plan->pass, item, &view, NULL) != TT_OK) {
+    bool is_exceeded = false;
+    if (item == NULL || tt_pass_peek(rec->pass, item, &view, NULL) != TT_OK) {
         return false;
     }
-    plan->judged += POD_JUDGEMENTS;
-    for (size_t i = 0; i < plan->budget_count; i++) {
-        struct budget *budget = &plan->budgets[i];
+    rec->work += POD_WORK;
+    for (size_t i = 0; i < rec->budget_count; i++) {
+        struct budget *budget = &rec->budgets[i];
         if (tt_str_eq(budget->ns, view.ref.ns) &&
             tt_label_selector_imatch(budget->selector, tt_json_get(view.root, "metadata.labels"))) {
-            is_too_much |= ++budget->taken > budget->allowed;
+            is_exceeded |= ++budget->taken > budget->allowed;
         }
     }
-    return is_too_much;
+    return is_exceeded;
 }
 
 /* Deducts the chosen victims from the budgets for the remaining pods of this pass. */
-static void settle_budgets(struct schedule_plan *plan, const struct preemption *choice)
+static void charge_budgets(struct schedule_pass *rec, const struct preemption *choice)
 {
-    begin_choice(plan);
+    begin_choice(rec);
     for (size_t i = 0; i < choice->victim_count; i++) {
-        (void)is_guarded(plan, choice->victims[i]); /* only charges the budgets */
+        (void)violates_budget(rec, choice->victims[i]); /* only charges the budgets */
     }
-    for (size_t i = 0; i < plan->budget_count; i++) {
-        plan->budgets[i].allowed -= plan->budgets[i].taken;
+    for (size_t i = 0; i < rec->budget_count; i++) {
+        rec->budgets[i].allowed -= rec->budgets[i].taken;
     }
 }
 
 /* Deletes a victim gracefully and sets its DisruptionTarget condition. */
-static int send_away(const struct schedule_plan *plan, const struct placement_pod *victim,
-                     const struct placement_node *node, struct tt_err *err)
+static int evict_victim(const struct schedule_pass *rec, const struct pod_info *victim,
+                     const struct node_info *node, struct tt_err *err)
 {
-    const struct tt_item *item = tt_version_get(plan->pass->version, victim->key);
+    const struct tt_item *item = tt_version_get(rec->pass->version, victim->key);
     const struct tt_condition condition = {
         .type = "DisruptionTarget",
         .status = "True",
         .reason = "PreemptionByScheduler",
         .message = TT_STR("default-scheduler: preempting to accommodate a higher priority pod")};
-    const struct tt_deletion_options options = {.now_ms = plan->pass->now_ms, .grace_seconds = -1};
+    const struct tt_deletion_options options = {.now_ms = rec->pass->now_ms, .grace_seconds = -1};
     enum tt_deletion deletion = TT_DELETION_UNCHANGED;
     struct tt_object object;
     struct tt_view view;
     TT_ASSERT(item != NULL);
-    int r = tt_pass_view(plan->pass, item, &view, err);
-    r = r ? r : tt_pass_edit(plan->pass, &view, &object, err);
-    if (r == TT_OK && !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
+    int r = tt_pass_view(rec->pass, item, &view, err);
+    r = r ? r : tt_pass_edit(rec->pass, &view, &object, err);
+    if (r == TT_OK && !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false)) {
         r = TT_FAIL(err, TT_ETOOLARGE, "set the DisruptionTarget condition: memory limit exceeded");
     }
     r = r ? r : tt_object_prepare_delete(&object, &options, &deletion, err);
     if (r == TT_OK && deletion == TT_DELETION_REMOVE) {
-        r = tt_pass_remove(plan->pass, &view, err);
+        r = tt_pass_remove(rec->pass, &view, err);
     } else if (r == TT_OK && deletion == TT_DELETION_MARK) {
-        r = tt_pass_replace(plan->pass, &view, &object, err);
+        r = tt_pass_replace(rec->pass, &view, &object, err);
     }
     if (r == TT_OK) {
-        tt_pass_event(plan->pass, &view, TT_EVENT_NORMAL, "Preempted",
-                      "Preempted by pod %.*s on node %s", TT_STR_ARG(tt_view_uid(&plan->pod)),
+        tt_pass_event(rec->pass, &view, TT_EVENT_NORMAL, "Preempted",
+                      "Preempted by pod %.*s on node %s", TT_STR_ARG(tt_view_uid(&rec->pod)),
                       node->name);
     }
     return r;
@@ -326,118 +326,118 @@ static int send_away(const struct schedule_plan *plan, const struct placement_po
 
 /* Evicts the victims and nominates the current pod, all or nothing, because a partial eviction
  * would be useless. */
-static int make_way(struct schedule_plan *plan, const struct preemption *choice, struct tt_err *err)
+static int evict_victims(struct schedule_pass *rec, const struct preemption *choice, struct tt_err *err)
 {
-    size_t writes = plan->pass->write_count, notes = plan->pass->event_count;
+    size_t writes = rec->pass->write_count, events = rec->pass->event_count;
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < choice->victim_count; i++) {
-        r = send_away(plan, choice->victims[i], choice->node, err);
+        r = evict_victim(rec, choice->victims[i], choice->node, err);
     }
-    size_t sent = plan->pass->write_count;
-    placement_nominate(plan->self, choice->node);
-    r = r ? r : refuse(plan, &plan->pod, err);
+    size_t after_victims = rec->pass->write_count;
+    sched_cache_nominate(rec->self, choice->node);
+    r = r ? r : mark_unschedulable(rec, &rec->pod, err);
     if (r != TT_OK) {
-        placement_nominate(plan->self, NULL);
-        tt_pass_take_back(plan->pass, writes);
-        plan->pass->event_count = notes;
+        sched_cache_nominate(rec->self, NULL);
+        tt_pass_truncate(rec->pass, writes);
+        rec->pass->event_count = events;
         return r;
     }
     for (size_t i = 0; i < choice->victim_count; i++) {
-        placement_send(choice->victims[i]);
+        sched_cache_preempt(choice->victims[i]);
     }
-    settle_budgets(plan, choice);
-    if (plan->pass->write_count == sent) { /* the pod's status is unchanged, so no event */
-        plan->pass->requeue_after_ms = GO_ON_MS; /* will release it from the assumed list */
+    charge_budgets(rec, choice);
+    if (rec->pass->write_count == after_victims) { /* the pod's status is unchanged, so no event */
+        rec->pass->requeue_after_ms = CONTINUE_MS; /* will release it from the assumed list */
     }
     return TT_OK;
 }
 
 /* Preempts pods for the current pod if that helps. The pod is retried when the victims are
  * deleted. */
-static int preempt(struct schedule_plan *plan, const struct demand *demand, struct tt_err *err)
+static int preempt(struct schedule_pass *rec, const struct demand *demand, struct tt_err *err)
 {
     const struct tt_object_ref budgets = {.group = TT_STR("policy"),
                                           .resource = TT_STR("poddisruptionbudgets")};
-    const struct preempt_guard guard = {begin_choice, is_guarded, plan};
+    const struct preempt_guard guard = {begin_choice, violates_budget, rec};
     struct preemption choice = {.node = NULL};
     int r = TT_OK;
-    if (preempt_is_awaited(plan->self)) {
-        return refuse(plan, &plan->pod, err);
+    if (preempt_is_pending(rec->self)) {
+        return mark_unschedulable(rec, &rec->pod, err);
     }
-    placement_nominate(plan->self, NULL);
-    if (tt_str_eq_c(tt_view_str(&plan->pod, "spec.preemptionPolicy"), "Never")) {
-        return refuse(plan, &plan->pod, err);
+    sched_cache_nominate(rec->self, NULL);
+    if (tt_str_eq_c(tt_view_str(&rec->pod, "spec.preemptionPolicy"), "Never")) {
+        return mark_unschedulable(rec, &rec->pod, err);
     }
-    if (!plan->has_budgets) {
-        r = tt_pass_each(plan->pass, &budgets, see_budget, plan, err);
-        plan->has_budgets = r == TT_OK;
+    if (!rec->has_budgets) {
+        r = tt_pass_each(rec->pass, &budgets, collect_budget, rec, err);
+        rec->has_budgets = r == TT_OK;
     }
     if (r != TT_OK) {
         return r;
     }
-    preempt_choose(plan->placement, demand, &guard, &choice, &plan->judged);
-    return choice.node != NULL ? make_way(plan, &choice, err) : refuse(plan, &plan->pod, err);
+    preempt_choose(rec->cache, demand, &guard, &choice, &rec->work);
+    return choice.node != NULL ? evict_victims(rec, &choice, err) : mark_unschedulable(rec, &rec->pod, err);
 }
 
-static int place(struct schedule_plan *plan, struct placement_pod *waiting, struct tt_err *err)
+static int schedule_one(struct schedule_pass *rec, struct pod_info *waiting, struct tt_err *err)
 {
-    const struct tt_item *item = tt_version_get(plan->pass->version, waiting->key);
+    const struct tt_item *item = tt_version_get(rec->pass->version, waiting->key);
     TT_ASSERT(item != NULL); /* passes read the observed version */
-    plan->pod = (struct tt_view){.item = NULL};
-    int r = tt_pass_view(plan->pass, item, &plan->pod, err);
+    rec->pod = (struct tt_view){.item = NULL};
+    int r = tt_pass_view(rec->pass, item, &rec->pod, err);
     if (r != TT_OK) {
         return r;
     }
-    bool is_counted = placement_count(plan->placement, waiting, &plan->pod);
-    if (waiting->resident.holds.count > POD_TERMS_MAX) {
+    bool is_counted = sched_cache_count_terms(rec->cache, waiting, &rec->pod);
+    if (waiting->counted.holds.count > POD_TERMS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pod has more than %d affinity and spread terms",
                        (int)POD_TERMS_MAX);
     }
-    size_t writes = plan->pass->write_count;
-    plan->self = waiting;
-    plan->room = &waiting->room;
-    room_fini(plan->room);
-    room_of_pod(&plan->pod, plan->room);
-    r = claims_of_pod(plan->pass, &plan->pod, &plan->claims, err);
+    size_t writes = rec->pass->write_count;
+    rec->self = waiting;
+    rec->requests = &waiting->requests;
+    resources_fini(rec->requests);
+    resources_of_pod(&rec->pod, rec->requests);
+    r = claims_of_pod(rec->pass, &rec->pod, &rec->claims, err);
     if (r != TT_OK) {
         return r;
     }
-    plan->trouble = is_counted ? plan->claims.trouble : uncounted_text;
-    struct demand demand = {&plan->pod, plan->room, plan->claims.node, waiting, NULL};
-    struct placement_node *node = NULL;
-    if (plan->trouble == NULL) {
+    rec->problem = is_counted ? rec->claims.problem : uncounted_text;
+    struct demand demand = {&rec->pod, rec->requests, rec->claims.node, waiting, NULL};
+    struct node_info *node = NULL;
+    if (rec->problem == NULL) {
         node =
-            rankings_choose(plan->rankings, plan->placement, &demand, &plan->seen, &plan->judged);
-        demand.topology = plan->seen->topology;
+            rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
+        demand.topology = rec->ranking->topology;
     }
     if (node != NULL) {
-        r = claims_settle(plan->pass, &plan->claims, tt_str_c(node->name), err);
-        r = r ? r : bind(plan, &plan->pod, node, err);
-    } else if (plan->trouble == NULL) {
-        r = preempt(plan, &demand, err);
+        r = claims_select_node(rec->pass, &rec->claims, tt_str_c(node->name), err);
+        r = r ? r : bind(rec, &rec->pod, node, err);
+    } else if (rec->problem == NULL) {
+        r = preempt(rec, &demand, err);
     } else {
-        r = refuse(plan, &plan->pod, err);
+        r = mark_unschedulable(rec, &rec->pod, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    if (plan->pass->write_count > writes) {
-        placement_promise(plan->placement, plan->run, waiting, node);
+    if (rec->pass->write_count > writes) {
+        sched_cache_assume(rec->cache, rec->run, waiting, node);
     } else {
-        placement_wait(plan->placement, waiting);
+        sched_cache_park(rec->cache, waiting);
     }
     return TT_OK;
 }
 
 /* Drops a pod that cannot be scheduled, for example because it is too large to update, so that it
  * does not block the queue. */
-static void set_aside(struct schedule_plan *plan, const struct placement_pod *waiting,
+static void drop_pod(struct schedule_pass *rec, const struct pod_info *waiting,
                       const struct tt_err *cause)
 {
     TT_LOG(TT_LOG_WARN, "scheduler", "a pod cannot be scheduled until it is changed",
            TT_F_STR("name", waiting->key), TT_F_ERR(cause));
-    if (plan->pod.item != NULL) {
-        tt_pass_event(plan->pass, &plan->pod, TT_EVENT_WARNING, "FailedScheduling",
+    if (rec->pod.item != NULL) {
+        tt_pass_event(rec->pass, &rec->pod, TT_EVENT_WARNING, "FailedScheduling",
                       "The pod cannot be scheduled until it is changed: %s", tt_err_cause(cause));
     }
 }
@@ -446,30 +446,30 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
                               struct tt_err *err)
 {
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
-    struct schedule_plan plan = {
-        .placement = self->placement, .rankings = self->rankings, .pass = pass, .run = run_of(key)};
-    struct placement_pod *pod;
+    struct schedule_pass rec = {
+        .cache = self->cache, .rankings = self->rankings, .pass = pass, .run = run_of(key)};
+    struct pod_info *pod;
     struct tt_err cause;
-    size_t looked_at = 0;
-    placement_begin(self->placement, plan.run);
+    size_t attempted = 0;
+    sched_cache_begin(self->cache, rec.run);
     rankings_begin(self->rankings);
-    while ((pod = placement_next(self->placement)) != NULL) {
+    while ((pod = sched_cache_pop(self->cache)) != NULL) {
         tt_err_init(&cause);
-        int r = place(&plan, pod, &cause);
-        if (r != TT_OK && looked_at > 0) { /* earlier pods may have filled the pass */
-            placement_retry(self->placement, pod);
-            pass->requeue_after_ms = GO_ON_MS;
+        int r = schedule_one(&rec, pod, &cause);
+        if (r != TT_OK && attempted > 0) { /* earlier pods may have filled the pass */
+            sched_cache_retry(self->cache, pod);
+            pass->requeue_after_ms = CONTINUE_MS;
             return TT_OK;
         }
         if (r != TT_OK) {
-            set_aside(&plan, pod, &cause);
+            drop_pod(&rec, pod, &cause);
         }
-        looked_at++;
+        attempted++;
         if (pass->write_count >= BIND_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be scheduled in the next pass");
         }
-        if (looked_at * POD_JUDGEMENTS + plan.judged >= JUDGEMENTS_MAX) {
-            pass->requeue_after_ms = GO_ON_MS;
+        if (attempted * POD_WORK + rec.work >= WORK_MAX) {
+            pass->requeue_after_ms = CONTINUE_MS;
             return TT_OK;
         }
     }
@@ -483,18 +483,18 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
     bool has_work = false;
     bool is_class = tt_str_eq_c(ref->resource, "storageclasses");
     if (is_class || tt_str_eq_c(ref->resource, "persistentvolumeclaims")) {
-        has_work = placement_see_claim(self->placement);
+        has_work = sched_cache_update_claim(self->cache);
     } else if (ref->group.len > 0) {
         return;
     } else if (tt_str_eq(ref->resource, TT_STR("pods"))) {
-        has_work = placement_see_pod(self->placement, observer, change);
+        has_work = sched_cache_update_pod(self->cache, observer, change);
     } else if (tt_str_eq(ref->resource, TT_STR("nodes"))) {
-        has_work = placement_see_node(self->placement, observer, change, ref->name);
+        has_work = sched_cache_update_node(self->cache, observer, change, ref->name);
     } else if (tt_str_eq(ref->resource, TT_STR("namespaces"))) {
-        has_work = placement_see_namespace(self->placement, observer, change, ref->name);
+        has_work = sched_cache_update_namespace(self->cache, observer, change, ref->name);
     }
     if (has_work) {
-        char key = key_of(placement_idle_run(self->placement));
+        char key = key_of(sched_cache_idle_run(self->cache));
         tt_observe_add(observer, tt_str(&key, 1), 0);
     }
 }
@@ -502,14 +502,14 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
 static void reset_schedule(struct tt_controller *base)
 {
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
-    placement_free(self->placement);
-    self->placement = placement_new();
+    sched_cache_free(self->cache);
+    self->cache = sched_cache_new();
 }
 
 static void free_schedule(struct tt_controller *base)
 {
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
-    placement_free(self->placement);
+    sched_cache_free(self->cache);
     rankings_free(self->rankings);
     tt_free(self);
 }
@@ -527,7 +527,7 @@ struct tt_controller *tt_scheduler_controller_new(void)
 {
     struct scheduler *self = TT_NEW(struct scheduler);
     tt_controller_init(&self->base, &declaration);
-    self->placement = placement_new();
+    self->cache = sched_cache_new();
     self->rankings = rankings_new();
     return &self->base;
 }

@@ -9,44 +9,44 @@
 
 enum {
     COHORTS_MAX = 1 << 22, /* at most one per pod */
-    HEADCOUNTS_MAX = 1 << 15,
-    HEADCOUNTS_SHARE = HEADCOUNTS_MAX / 8, /* per namespace */
+    COUNTERS_MAX = 1 << 15,
+    COUNTERS_PER_NS = COUNTERS_MAX / 8, /* per namespace */
     SCRATCH_SIZE_MAX = 16 << 20,
 };
 
-struct census_scope {
+struct selector_scope {
     yyjson_val *in;                     /* namespace names */
     const struct tt_label_selector *by; /* namespace selector; NULL: none */
     const struct tt_label_selector *of; /* pod selector */
 };
-struct census_space {
-    struct census *census;        /* borrowed */
+struct ns_counts {
+    struct selector_counts *counts;        /* borrowed */
     struct tt_str name;           /* borrowed from the map */
     struct tt_arena *arena;       /* owned; holds `labels`; NULL: no such Namespace */
     yyjson_val *labels;           /* NULL: none */
     struct tt_list cohorts;       /* struct cohort by link */
-    struct headcounts headcounts; /* those whose only_ns it is */
-    size_t asked_count;           /* selector counts charged to it */
+    struct counter_list counters; /* those whose only_ns it is */
+    size_t quota_used;           /* selector counts charged to it */
 };
-struct census {
+struct selector_counts {
     struct tt_map *spaces;     /* owned; name to struct ns_counts */
     struct tt_map *cohorts;    /* owned; namespace, '\n', labels to struct cohort */
-    struct tt_map *headcounts; /* owned; text to struct selector_count */
-    struct headcounts wide;    /* those without only_ns */
+    struct tt_map *counters; /* owned; text to struct selector_count */
+    struct counter_list wide;    /* those without only_ns */
     struct tt_buf key;         /* scratch */
     struct tt_arena *scratch;  /* owned; reset after each use */
 };
 
-static void add(struct headcounts *list, struct headcount *headcount)
+static void add(struct counter_list *list, struct selector_count *counter)
 {
-    list->items = tt_xrealloc(list->items, (list->count + 1) * sizeof(struct headcount *));
-    list->items[list->count++] = headcount;
+    list->items = tt_xrealloc(list->items, (list->count + 1) * sizeof(struct selector_count *));
+    list->items[list->count++] = counter;
 }
 
-static bool drop(struct headcounts *list, const struct headcount *headcount)
+static bool drop(struct counter_list *list, const struct selector_count *counter)
 {
     for (size_t i = 0; i < list->count; i++) {
-        if (list->items[i] == headcount) {
+        if (list->items[i] == counter) {
             list->items[i] = list->items[--list->count];
             return true;
         }
@@ -56,135 +56,135 @@ static bool drop(struct headcounts *list, const struct headcount *headcount)
 
 static void free_space(void *value)
 {
-    struct census_space *space = value;
+    struct ns_counts *space = value;
     tt_arena_free(space->arena);
-    tt_free(space->headcounts.items);
+    tt_free(space->counters.items);
     tt_free(space);
 }
 
 static void free_cohort(void *value)
 {
     struct cohort *cohort = value;
-    tt_free(cohort->choosers.items);
+    tt_free(cohort->matchers.items);
     tt_free(cohort);
 }
 
-static void free_headcount(void *value)
+static void free_counter(void *value)
 {
-    struct headcount *headcount = value;
-    tt_arena_free(headcount->arena);
-    tt_free(headcount->places);
-    tt_free(headcount);
+    struct selector_count *counter = value;
+    tt_arena_free(counter->arena);
+    tt_free(counter->slots);
+    tt_free(counter);
 }
 
-struct census *census_new(void)
+struct selector_counts *selector_counts_new(void)
 {
-    struct census *census = TT_NEW(struct census);
-    census->spaces = tt_map_new(COHORTS_MAX, free_space);
-    census->cohorts = tt_map_new(COHORTS_MAX, free_cohort);
-    census->headcounts = tt_map_new(HEADCOUNTS_MAX, free_headcount);
-    census->scratch = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
-    tt_buf_init(&census->key, TT_JSON_SIZE_MAX);
-    return census;
+    struct selector_counts *counts = TT_NEW(struct selector_counts);
+    counts->spaces = tt_map_new(COHORTS_MAX, free_space);
+    counts->cohorts = tt_map_new(COHORTS_MAX, free_cohort);
+    counts->counters = tt_map_new(COUNTERS_MAX, free_counter);
+    counts->scratch = tt_arena_new(4 << 10, SCRATCH_SIZE_MAX);
+    tt_buf_init(&counts->key, TT_JSON_SIZE_MAX);
+    return counts;
 }
 
-void census_free(struct census *census)
+void selector_counts_free(struct selector_counts *counts)
 {
-    if (census != NULL) {
-        TT_ASSERT(tt_map_count(census->cohorts) == 0);
-        tt_map_free(census->headcounts);
-        tt_map_free(census->cohorts);
-        tt_map_free(census->spaces);
-        tt_free(census->wide.items);
-        tt_buf_fini(&census->key);
-        tt_arena_free(census->scratch);
-        tt_free(census);
+    if (counts != NULL) {
+        TT_ASSERT(tt_map_count(counts->cohorts) == 0);
+        tt_map_free(counts->counters);
+        tt_map_free(counts->cohorts);
+        tt_map_free(counts->spaces);
+        tt_free(counts->wide.items);
+        tt_buf_fini(&counts->key);
+        tt_arena_free(counts->scratch);
+        tt_free(counts);
     }
 }
 
 /* ---- namespaces ---- */
 
-static struct census_space *space_of(struct census *census, struct tt_str name)
+static struct ns_counts *space_of(struct selector_counts *counts, struct tt_str name)
 {
-    struct census_space *space = tt_map_get(census->spaces, name);
+    struct ns_counts *space = tt_map_get(counts->spaces, name);
     if (space == NULL) {
-        space = TT_NEW(struct census_space);
-        space->census = census;
+        space = TT_NEW(struct ns_counts);
+        space->counts = counts;
         tt_list_init(&space->cohorts);
-        int r = tt_map_set(census->spaces, name, space, NULL);
+        int r = tt_map_set(counts->spaces, name, space, NULL);
         TT_ASSERT(r == TT_OK); /* memory runs out before the limit */
-        space->name = tt_map_key(census->spaces, name);
+        space->name = tt_map_key(counts->spaces, name);
     }
     return space;
 }
 
-static void drop_unused(struct census_space *space)
+static void drop_unused(struct ns_counts *space)
 {
-    if (space->arena == NULL && tt_list_empty(&space->cohorts) && space->headcounts.count == 0 &&
-        space->asked_count == 0) {
-        (void)tt_map_remove(space->census->spaces, space->name); /* always present */
+    if (space->arena == NULL && tt_list_empty(&space->cohorts) && space->counters.count == 0 &&
+        space->quota_used == 0) {
+        (void)tt_map_remove(space->counts->spaces, space->name); /* always present */
     }
 }
 
 /* ---- counting ---- */
 
-static void count(struct headcount *headcount, const struct resident *resident, int32_t sign)
+static void count(struct selector_count *counter, const struct counted_pod *counted, int32_t sign)
 {
-    if (resident->place >= headcount->place_count) {
-        size_t room = tt_size_max((size_t)resident->place + 1, 2 * headcount->place_count);
-        headcount->places = tt_xrealloc(headcount->places, room * sizeof *headcount->places);
-        memset(headcount->places + headcount->place_count, 0,
-               (room - headcount->place_count) * sizeof *headcount->places);
-        headcount->place_count = room;
+    if (counted->slot >= counter->slot_count) {
+        size_t capacity = tt_size_max((size_t)counted->slot + 1, 2 * counter->slot_count);
+        counter->slots = tt_xrealloc(counter->slots, capacity * sizeof *counter->slots);
+        memset(counter->slots + counter->slot_count, 0,
+               (capacity - counter->slot_count) * sizeof *counter->slots);
+        counter->slot_count = capacity;
     }
-    headcount->places[resident->place].pods += sign;
-    headcount->places[resident->place].ending += resident->is_ending ? sign : 0;
-    headcount->changes++;
+    counter->slots[counted->slot].pods += sign;
+    counter->slots[counted->slot].deleting += counted->is_deleting ? sign : 0;
+    counter->changes++;
 }
 
 /* Adds or subtracts a pod in every count that includes it: those that match it and those of its own
  * anti-affinity terms. */
-static void count_all(const struct resident *resident, int32_t sign)
+static void count_all(const struct counted_pod *counted, int32_t sign)
 {
-    const struct headcounts *choosers = &resident->cohort->choosers, *holds = &resident->holds;
-    if (resident->place == CENSUS_NOWHERE) {
+    const struct counter_list *matchers = &counted->cohort->matchers, *holds = &counted->holds;
+    if (counted->slot == NO_SLOT) {
         return;
     }
-    for (size_t i = 0; i < choosers->count; i++) {
-        if (choosers->items[i]->topology_key.len == 0) {
-            count(choosers->items[i], resident, sign);
+    for (size_t i = 0; i < matchers->count; i++) {
+        if (matchers->items[i]->topology_key.len == 0) {
+            count(matchers->items[i], counted, sign);
         }
     }
     for (size_t i = 0; i < holds->count; i++) {
         if (holds->items[i]->topology_key.len > 0) {
-            count(holds->items[i], resident, sign);
+            count(holds->items[i], counted, sign);
         }
     }
 }
 
-static void count_cohort(struct headcount *headcount, const struct cohort *cohort, int32_t sign)
+static void count_cohort(struct selector_count *counter, const struct cohort *cohort, int32_t sign)
 {
-    const struct tt_list *at = cohort->residents.next;
-    for (; headcount->topology_key.len == 0 && at != &cohort->residents; at = at->next) {
-        const struct resident *resident = TT_CONTAINER_OF(at, struct resident, link);
-        if (resident->place != CENSUS_NOWHERE) {
-            count(headcount, resident, sign);
+    const struct tt_list *at = cohort->pods.next;
+    for (; counter->topology_key.len == 0 && at != &cohort->pods; at = at->next) {
+        const struct counted_pod *counted = TT_CONTAINER_OF(at, struct counted_pod, link);
+        if (counted->slot != NO_SLOT) {
+            count(counter, counted, sign);
         }
     }
 }
 
-static void link(struct headcount *headcount, struct cohort *cohort)
+static void link(struct selector_count *counter, struct cohort *cohort)
 {
-    add(&cohort->choosers, headcount);
-    cohort->refuser_count += headcount->topology_key.len > 0;
-    count_cohort(headcount, cohort, 1);
+    add(&cohort->matchers, counter);
+    cohort->anti_affinity_count += counter->topology_key.len > 0;
+    count_cohort(counter, cohort, 1);
 }
 
-static void unlink(struct headcount *headcount, struct cohort *cohort)
+static void unlink(struct selector_count *counter, struct cohort *cohort)
 {
-    if (drop(&cohort->choosers, headcount)) {
-        cohort->refuser_count -= headcount->topology_key.len > 0;
-        count_cohort(headcount, cohort, -1);
+    if (drop(&cohort->matchers, counter)) {
+        cohort->anti_affinity_count -= counter->topology_key.len > 0;
+        count_cohort(counter, cohort, -1);
     }
 }
 
@@ -201,15 +201,15 @@ static bool has_name(yyjson_val *names, struct tt_str name)
     return false;
 }
 
-static bool chooses(const struct headcount *headcount, const struct census_space *space,
+static bool matches(const struct selector_count *counter, const struct ns_counts *space,
                     yyjson_val *labels)
 {
-    bool all = headcount->scope_count > 0;
-    for (size_t i = 0; all && i < headcount->scope_count; i++) {
-        const struct census_scope *scope = &headcount->scopes[i];
-        bool is_here = has_name(scope->in, space->name) ||
+    bool all = counter->scope_count > 0;
+    for (size_t i = 0; all && i < counter->scope_count; i++) {
+        const struct selector_scope *scope = &counter->scopes[i];
+        bool matches_ns = has_name(scope->in, space->name) ||
                        (scope->by != NULL && tt_label_selector_imatch(scope->by, space->labels));
-        all = is_here && tt_label_selector_imatch(scope->of, labels);
+        all = matches_ns && tt_label_selector_imatch(scope->of, labels);
     }
     return all;
 }
@@ -219,57 +219,57 @@ static yyjson_val *read_labels(const struct cohort *cohort)
 {
     yyjson_doc *doc;
     return cohort->labels.len > 0 &&
-                   tt_json_read(cohort->space->census->scratch, cohort->labels, &doc, NULL) == TT_OK
+                   tt_json_read(cohort->space->counts->scratch, cohort->labels, &doc, NULL) == TT_OK
                ? yyjson_doc_get_root(doc)
                : NULL;
 }
 
-static void offer(struct headcount *headcount, struct cohort *cohort)
+static void link_if_matching(struct selector_count *counter, struct cohort *cohort)
 {
-    if (chooses(headcount, cohort->space, read_labels(cohort))) {
-        link(headcount, cohort);
+    if (matches(counter, cohort->space, read_labels(cohort))) {
+        link(counter, cohort);
     }
-    tt_arena_reset(cohort->space->census->scratch);
+    tt_arena_reset(cohort->space->counts->scratch);
 }
 
-static void each_in(struct headcount *headcount, const struct census_space *space,
-                    void (*act)(struct headcount *headcount, struct cohort *cohort))
+static void each_in(struct selector_count *counter, const struct ns_counts *space,
+                    void (*act)(struct selector_count *selector_count, struct cohort *cohort))
 {
     for (struct tt_list *at = space->cohorts.next; at != &space->cohorts; at = at->next) {
-        act(headcount, TT_CONTAINER_OF(at, struct cohort, link));
+        act(counter, TT_CONTAINER_OF(at, struct cohort, link));
     }
 }
 
 /* Calls `act` for every cohort that the count may match. */
-static void each_cohort(const struct census *census, struct headcount *headcount,
-                        void (*act)(struct headcount *headcount, struct cohort *cohort))
+static void each_cohort(const struct selector_counts *counts, struct selector_count *counter,
+                        void (*act)(struct selector_count *selector_count, struct cohort *cohort))
 {
     struct tt_str name;
     void *space;
-    if (headcount->home != NULL) {
-        each_in(headcount, headcount->home, act);
+    if (counter->only_ns != NULL) {
+        each_in(counter, counter->only_ns, act);
         return;
     }
-    for (size_t i = 0; tt_map_next(census->spaces, &i, &name, &space);) {
-        each_in(headcount, space, act);
+    for (size_t i = 0; tt_map_next(counts->spaces, &i, &name, &space);) {
+        each_in(counter, space, act);
     }
 }
 
-static void find_choosers(struct cohort *cohort, yyjson_val *labels)
+static void find_matchers(struct cohort *cohort, yyjson_val *labels)
 {
-    const struct headcounts *lists[] = {&cohort->space->headcounts, &cohort->space->census->wide};
+    const struct counter_list *lists[] = {&cohort->space->counters, &cohort->space->counts->wide};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         for (size_t k = 0; k < lists[i]->count; k++) {
-            if (chooses(lists[i]->items[k], cohort->space, labels)) {
+            if (matches(lists[i]->items[k], cohort->space, labels)) {
                 link(lists[i]->items[k], cohort);
             }
         }
     }
 }
 
-bool census_see_namespace(struct census *census, struct tt_str name, yyjson_val *root)
+bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name, yyjson_val *root)
 {
-    struct census_space *space = space_of(census, name);
+    struct ns_counts *space = space_of(counts, name);
     yyjson_val *labels = tt_json_get(root, "metadata.labels");
     struct tt_arena *old = space->arena;
     bool is_same = old != NULL && root != NULL &&
@@ -281,115 +281,115 @@ bool census_see_namespace(struct census *census, struct tt_str name, yyjson_val 
     space->labels = NULL;
     if (labels != NULL) {
         yyjson_doc *doc;
-        tt_buf_reset(&census->key);
-        tt_json_write(&census->key, labels);
-        space->labels = tt_json_read(space->arena, tt_buf_view(&census->key), &doc, NULL) == TT_OK
+        tt_buf_reset(&counts->key);
+        tt_json_write(&counts->key, labels);
+        space->labels = tt_json_read(space->arena, tt_buf_view(&counts->key), &doc, NULL) == TT_OK
                             ? yyjson_doc_get_root(doc)
                             : NULL;
     }
     tt_arena_free(old);
     for (struct tt_list *at = space->cohorts.next; at != &space->cohorts; at = at->next) {
         struct cohort *cohort = TT_CONTAINER_OF(at, struct cohort, link);
-        while (cohort->choosers.count > 0) {
-            unlink(cohort->choosers.items[0], cohort);
+        while (cohort->matchers.count > 0) {
+            unlink(cohort->matchers.items[0], cohort);
         }
-        find_choosers(cohort, read_labels(cohort));
-        tt_arena_reset(census->scratch);
+        find_matchers(cohort, read_labels(cohort));
+        tt_arena_reset(counts->scratch);
     }
-    bool matters = census->wide.count > 0 && space->cohorts.next != &space->cohorts;
+    bool matters = counts->wide.count > 0 && space->cohorts.next != &space->cohorts;
     drop_unused(space);
     return matters;
 }
 
 /* ---- pods ---- */
 
-static struct cohort *cohort_of(struct census *census, const struct tt_view *pod)
+static struct cohort *cohort_of(struct selector_counts *counts, const struct tt_view *pod)
 {
     yyjson_val *labels = tt_json_get(pod->root, "metadata.labels");
-    tt_buf_reset(&census->key);
-    tt_buf_str(&census->key, pod->ref.ns);
-    tt_buf_char(&census->key, '\n');
+    tt_buf_reset(&counts->key);
+    tt_buf_str(&counts->key, pod->ref.ns);
+    tt_buf_char(&counts->key, '\n');
     if (labels != NULL) {
-        tt_json_write(&census->key, labels);
+        tt_json_write(&counts->key, labels);
     }
-    struct tt_str key = tt_buf_view(&census->key);
-    struct cohort *cohort = tt_map_get(census->cohorts, key);
+    struct tt_str key = tt_buf_view(&counts->key);
+    struct cohort *cohort = tt_map_get(counts->cohorts, key);
     if (cohort == NULL) {
         cohort = TT_NEW(struct cohort);
-        int r = tt_map_set(census->cohorts, key, cohort, NULL);
+        int r = tt_map_set(counts->cohorts, key, cohort, NULL);
         TT_ASSERT(r == TT_OK); /* there are never more cohorts than pods */
-        cohort->key = tt_map_key(census->cohorts, key);
+        cohort->key = tt_map_key(counts->cohorts, key);
         cohort->labels = tt_str_skip(cohort->key, pod->ref.ns.len + 1);
-        cohort->space = space_of(census, pod->ref.ns);
-        tt_list_init(&cohort->residents);
+        cohort->space = space_of(counts, pod->ref.ns);
+        tt_list_init(&cohort->pods);
         tt_list_push_back(&cohort->space->cohorts, &cohort->link);
-        find_choosers(cohort, labels);
+        find_matchers(cohort, labels);
     }
     return cohort;
 }
 
-void resident_come(struct resident *resident, struct census *census, const struct tt_view *pod)
+void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts, const struct tt_view *pod)
 {
-    TT_ASSERT(resident->cohort == NULL);
-    resident->cohort = cohort_of(census, pod);
-    resident->place = CENSUS_NOWHERE;
-    resident->is_ending = tt_view_is_deleting(pod);
-    tt_list_push_back(&resident->cohort->residents, &resident->link);
+    TT_ASSERT(counted->cohort == NULL);
+    counted->cohort = cohort_of(counts, pod);
+    counted->slot = NO_SLOT;
+    counted->is_deleting = tt_view_is_deleting(pod);
+    tt_list_push_back(&counted->cohort->pods, &counted->link);
 }
 
-void resident_move(struct resident *resident, uint32_t place)
+void counted_pod_move(struct counted_pod *counted, uint32_t slot)
 {
-    count_all(resident, -1);
-    resident->place = place;
-    count_all(resident, 1);
+    count_all(counted, -1);
+    counted->slot = slot;
+    count_all(counted, 1);
 }
 
-void resident_end(struct resident *resident, bool is_ending)
+void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting)
 {
-    if (resident->is_ending != is_ending) {
-        count_all(resident, -1);
-        resident->is_ending = is_ending;
-        count_all(resident, 1);
+    if (counted->is_deleting != is_deleting) {
+        count_all(counted, -1);
+        counted->is_deleting = is_deleting;
+        count_all(counted, 1);
     }
 }
 
-static void let_go(struct census *census, struct headcount *headcount)
+static void release_counter(struct selector_counts *counts, struct selector_count *counter)
 {
-    struct census_space *home = headcount->home, *asker = headcount->asker;
-    if (--headcount->uses > 0) {
+    struct ns_counts *only_ns = counter->only_ns, *quota_ns = counter->quota_ns;
+    if (--counter->uses > 0) {
         return;
     }
-    each_cohort(census, headcount, unlink);
-    (void)drop(home != NULL ? &home->headcounts : &census->wide, headcount); /* always present */
-    (void)tt_map_remove(census->headcounts, headcount->text);                /* always present */
-    if (home != NULL && home != asker) {
-        drop_unused(home);
+    each_cohort(counts, counter, unlink);
+    (void)drop(only_ns != NULL ? &only_ns->counters : &counts->wide, counter); /* always present */
+    (void)tt_map_remove(counts->counters, counter->text);                /* always present */
+    if (only_ns != NULL && only_ns != quota_ns) {
+        drop_unused(only_ns);
     }
-    asker->asked_count--;
-    drop_unused(asker);
+    quota_ns->quota_used--;
+    drop_unused(quota_ns);
 }
 
-void resident_leave(struct resident *resident)
+void counted_pod_remove(struct counted_pod *counted)
 {
-    struct cohort *cohort = resident->cohort;
+    struct cohort *cohort = counted->cohort;
     if (cohort == NULL) {
         return;
     }
-    struct census_space *space = cohort->space;
-    resident_move(resident, CENSUS_NOWHERE);
-    tt_list_remove(&resident->link);
-    resident->cohort = NULL;
-    if (tt_list_empty(&cohort->residents)) {
+    struct ns_counts *space = cohort->space;
+    counted_pod_move(counted, NO_SLOT);
+    tt_list_remove(&counted->link);
+    counted->cohort = NULL;
+    if (tt_list_empty(&cohort->pods)) {
         tt_list_remove(&cohort->link);
-        (void)tt_map_remove(space->census->cohorts, cohort->key); /* always present */
+        (void)tt_map_remove(space->counts->cohorts, cohort->key); /* always present */
     }
-    struct census *census = space->census;
+    struct selector_counts *counts = space->counts;
     drop_unused(space);
-    for (size_t i = 0; i < resident->holds.count; i++) {
-        let_go(census, resident->holds.items[i]);
+    for (size_t i = 0; i < counted->holds.count; i++) {
+        release_counter(counts, counted->holds.items[i]);
     }
-    tt_free(resident->holds.items);
-    resident->holds = (struct headcounts){.count = 0};
+    tt_free(counted->holds.items);
+    counted->holds = (struct counter_list){.count = 0};
 }
 
 /* ---- selector counts ---- */
@@ -401,86 +401,86 @@ static const struct tt_label_selector *read_selector(struct tt_arena *arena, yyj
 }
 
 /* Parses the count's text into scopes. Invalid text matches no pod. */
-static void read_scopes(struct headcount *headcount, struct census *census)
+static void read_scopes(struct selector_count *counter, struct selector_counts *counts)
 {
     yyjson_doc *doc;
     yyjson_val *scope;
     size_t i, n;
-    if (tt_json_read(headcount->arena, headcount->text, &doc, NULL) != TT_OK) {
+    if (tt_json_read(counter->arena, counter->text, &doc, NULL) != TT_OK) {
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc), *all = yyjson_obj_get(root, "all");
-    headcount->topology_key = tt_json_get_str(root, "key");
-    headcount->scopes =
-        tt_arena_alloc(headcount->arena, yyjson_arr_size(all) * sizeof *headcount->scopes);
+    counter->topology_key = tt_json_get_str(root, "key");
+    counter->scopes =
+        tt_arena_alloc(counter->arena, yyjson_arr_size(all) * sizeof *counter->scopes);
     yyjson_arr_foreach(all, i, n, scope)
     {
         yyjson_val *in = yyjson_obj_get(scope, "in"), *by = yyjson_obj_get(scope, "by");
-        const struct census_scope read = {
+        const struct selector_scope read = {
             .in = in,
-            .by = yyjson_is_null(by) ? NULL : read_selector(headcount->arena, by),
-            .of = read_selector(headcount->arena, yyjson_obj_get(scope, "of"))};
-        if (headcount->scopes == NULL || read.of == NULL) {
-            headcount->scope_count = 0;
+            .by = yyjson_is_null(by) ? NULL : read_selector(counter->arena, by),
+            .of = read_selector(counter->arena, yyjson_obj_get(scope, "of"))};
+        if (counter->scopes == NULL || read.of == NULL) {
+            counter->scope_count = 0;
             return;
         }
-        headcount->scopes[headcount->scope_count++] = read;
-        if (headcount->home == NULL && read.by == NULL && yyjson_arr_size(in) == 1) {
-            headcount->home = space_of(census, tt_json_str_of(yyjson_arr_get_first(in)));
+        counter->scopes[counter->scope_count++] = read;
+        if (counter->only_ns == NULL && read.by == NULL && yyjson_arr_size(in) == 1) {
+            counter->only_ns = space_of(counts, tt_json_str_of(yyjson_arr_get_first(in)));
         }
     }
 }
 
-size_t resident_room(const struct resident *resident)
+size_t counted_pod_quota_left(const struct counted_pod *counted)
 {
-    const struct census_space *asker = resident->cohort->space;
-    size_t all = HEADCOUNTS_MAX - tt_map_count(asker->census->headcounts);
-    size_t share = HEADCOUNTS_SHARE - asker->asked_count;
+    const struct ns_counts *quota_ns = counted->cohort->space;
+    size_t all = COUNTERS_MAX - tt_map_count(quota_ns->counts->counters);
+    size_t share = COUNTERS_PER_NS - quota_ns->quota_used;
     return all < share ? all : share;
 }
 
 /* Returns the selector count for `text`, creating it if necessary. Returns NULL at the limit. */
-static struct headcount *headcount_of(const struct resident *resident, struct tt_str text)
+static struct selector_count *counter_of(const struct counted_pod *counted, struct tt_str text)
 {
-    struct census_space *asker = resident->cohort->space;
-    struct census *census = asker->census;
-    struct headcount *headcount = tt_map_get(census->headcounts, text);
-    if (headcount != NULL || resident_room(resident) == 0) {
-        return headcount;
+    struct ns_counts *quota_ns = counted->cohort->space;
+    struct selector_counts *counts = quota_ns->counts;
+    struct selector_count *counter = tt_map_get(counts->counters, text);
+    if (counter != NULL || counted_pod_quota_left(counted) == 0) {
+        return counter;
     }
-    headcount = TT_NEW(struct headcount);
-    int r = tt_map_set(census->headcounts, text, headcount, NULL);
+    counter = TT_NEW(struct selector_count);
+    int r = tt_map_set(counts->counters, text, counter, NULL);
     TT_ASSERT(r == TT_OK); /* the quota was checked above */
-    headcount->asker = asker;
-    asker->asked_count++;
-    headcount->text = tt_map_key(census->headcounts, text);
-    headcount->arena = tt_arena_new(1 << 10, SCRATCH_SIZE_MAX);
-    read_scopes(headcount, census);
-    add(headcount->home != NULL ? &headcount->home->headcounts : &census->wide, headcount);
-    each_cohort(census, headcount, offer);
-    return headcount;
+    counter->quota_ns = quota_ns;
+    quota_ns->quota_used++;
+    counter->text = tt_map_key(counts->counters, text);
+    counter->arena = tt_arena_new(1 << 10, SCRATCH_SIZE_MAX);
+    read_scopes(counter, counts);
+    add(counter->only_ns != NULL ? &counter->only_ns->counters : &counts->wide, counter);
+    each_cohort(counts, counter, link_if_matching);
+    return counter;
 }
 
-bool resident_hold(struct resident *resident, struct tt_str text)
+bool counted_pod_hold(struct counted_pod *counted, struct tt_str text)
 {
-    TT_ASSERT(resident->cohort != NULL && resident->place == CENSUS_NOWHERE);
-    struct headcount *headcount = headcount_of(resident, text);
-    if (headcount != NULL) {
-        headcount->uses++;
-        add(&resident->holds, headcount);
+    TT_ASSERT(counted->cohort != NULL && counted->slot == NO_SLOT);
+    struct selector_count *counter = counter_of(counted, text);
+    if (counter != NULL) {
+        counter->uses++;
+        add(&counted->holds, counter);
     }
-    return headcount != NULL;
+    return counter != NULL;
 }
 
-const struct headcount *census_find(const struct census *census, struct tt_str text)
+const struct selector_count *selector_counts_find(const struct selector_counts *counts, struct tt_str text)
 {
-    return tt_map_get(census->headcounts, text);
+    return tt_map_get(counts->counters, text);
 }
 
-bool headcount_chooses(const struct headcount *headcount, const struct cohort *cohort)
+bool selector_count_matches(const struct selector_count *counter, const struct cohort *cohort)
 {
-    for (size_t i = 0; i < cohort->choosers.count; i++) {
-        if (cohort->choosers.items[i] == headcount) {
+    for (size_t i = 0; i < cohort->matchers.count; i++) {
+        if (cohort->matchers.items[i] == counter) {
             return true;
         }
     }

@@ -18,62 +18,62 @@
 #include "base/queue.h"
 #include "reconciler/engine/pass.h"
 
-#define CENSUS_NOWHERE UINT32_MAX /* the slot of a pod without a node */
+#define NO_SLOT UINT32_MAX /* the slot of a pod without a node */
 
-struct census;
-struct census_space; /* the state of one namespace */
+struct selector_counts;
+struct ns_counts; /* the state of one namespace */
 
 /* The count on one node. */
-struct here {
+struct node_tally {
     int32_t pods;   /* matching pods */
-    int32_t ending; /* those of them being deleted */
+    int32_t deleting; /* those of them being deleted */
 };
 /* The per-node counts of the pods that match one selector. */
-struct headcount {
+struct selector_count {
     struct tt_str text;          /* borrowed; its identity (counted_pod_hold) */
     struct tt_arena *arena;      /* owned; holds the parsed text */
-    struct census_scope *scopes; /* in the arena; a pod must match all */
+    struct selector_scope *scopes; /* in the arena; a pod must match all */
     size_t scope_count;
-    struct census_space *home;   /* the only namespace it can match; NULL: several */
-    struct census_space *asker;  /* charged for it: the namespace of its first holder */
+    struct ns_counts *only_ns;   /* the only namespace it can match; NULL: several */
+    struct ns_counts *quota_ns;  /* charged for it: the namespace of its first holder */
     struct tt_str topology_key;  /* if set, it counts the pods with this anti-affinity, and its scopes match the pods that they repel */
     size_t uses;                 /* pods that hold it */
-    struct here *places;         /* owned; indexed by node slot */
-    size_t place_count;          /* later slots have no pods */
+    struct node_tally *slots;         /* owned; indexed by node slot */
+    size_t slot_count;          /* later slots have no pods */
     uint64_t changes;            /* number of updates so far */
 };
-struct headcounts {
-    struct headcount **items; /* owned array; borrowed items */
+struct counter_list {
+    struct selector_count **items; /* owned array; borrowed items */
     size_t count;
 };
 struct cohort {
     struct tt_list link;        /* in its namespace */
-    struct census_space *space; /* borrowed */
+    struct ns_counts *space; /* borrowed */
     struct tt_str labels;       /* borrowed JSON; "": none */
     struct tt_str key;          /* borrowed; its key in the map */
-    struct tt_list residents;   /* struct counted_pod by link */
-    struct headcounts choosers; /* the counts that match its pods */
-    size_t refuser_count;       /* matchers with a topology_key */
+    struct tt_list pods;   /* struct counted_pod by link */
+    struct counter_list matchers; /* the counts that match its pods */
+    size_t anti_affinity_count;       /* matchers with a topology_key */
 };
 /* A pod's entry in the counts. A zeroed entry has not been added. */
-struct resident {
+struct counted_pod {
     struct tt_list link;     /* in cohort->residents */
     struct cohort *cohort;   /* borrowed; NULL: not added */
-    struct headcounts holds; /* owned array; the counts of its own terms */
-    uint32_t place;          /* of its node, or NO_SLOT */
-    bool is_ending;          /* it is being deleted */
+    struct counter_list holds; /* owned array; the counts of its own terms */
+    uint32_t slot;          /* of its node, or NO_SLOT */
+    bool is_deleting;          /* it is being deleted */
 };
 
-struct census *census_new(void);
-void census_free(struct census *census); /* requires that no pods remain; accepts NULL */
+struct selector_counts *selector_counts_new(void);
+void selector_counts_free(struct selector_counts *counts); /* requires that no pods remain; accepts NULL */
 /* Applies a Namespace's labels; root is NULL if it was deleted. Returns true if selectors may now
  * match different pods. */
-bool census_see_namespace(struct census *census, struct tt_str name, yyjson_val *root);
+bool selector_counts_update_namespace(struct selector_counts *counts, struct tt_str name, yyjson_val *root);
 
-void resident_come(struct resident *resident, struct census *census, const struct tt_view *pod);
-void resident_leave(struct resident *resident); /* accepts an entry that was never added */
-void resident_move(struct resident *resident, uint32_t place);
-void resident_end(struct resident *resident, bool is_ending);
+void counted_pod_add(struct counted_pod *counted, struct selector_counts *counts, const struct tt_view *pod);
+void counted_pod_remove(struct counted_pod *counted); /* accepts an entry that was never added */
+void counted_pod_move(struct counted_pod *counted, uint32_t slot);
+void counted_pod_set_deleting(struct counted_pod *counted, bool is_deleting);
 /* Acquires the selector count that `text` describes, until the pod is removed:
  *
  *   {"key": K, "all": [{"in": [NAMESPACE, ...], "by": SELECTOR, "of": SELECTOR}, ...]}
@@ -81,12 +81,12 @@ void resident_end(struct resident *resident, bool is_ending);
  * It counts the pods that match all scopes: the namespace is listed in "in" or matches "by", and
  * the labels match "of". For a non-empty key, see selector_count.topology_key. Equal texts share
  * one count. Returns false if the limit is reached. */
-bool resident_hold(struct resident *resident, struct tt_str text);
+bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
 /* Returns how many new selector counts the pod may still create. */
-size_t resident_room(const struct resident *resident);
+size_t counted_pod_quota_left(const struct counted_pod *counted);
 
 /* Returns the selector count with this text, or NULL if no pod holds it. */
-const struct headcount *census_find(const struct census *census, struct tt_str text);
-bool headcount_chooses(const struct headcount *headcount, const struct cohort *cohort);
+const struct selector_count *selector_counts_find(const struct selector_counts *counts, struct tt_str text);
+bool selector_count_matches(const struct selector_count *counter, const struct cohort *cohort);
 
 #endif

@@ -5,26 +5,26 @@
 #include "reconciler/containers/scheduler/affinity.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 
-#define NO_PART UINT32_MAX
+#define NO_DOMAIN UINT32_MAX
 
 enum {
-    WISH = 2000, /* an even share in the strongest preference: two empty nodes */
+    PREFERENCE_SCORE = 2000, /* an even share in the strongest preference: two empty nodes */
     NODES_MAX = 1 << 20,
 };
 
 /* The nodes, partitioned into topology domains by a label. */
-struct division {
+struct partition {
     struct tt_str key;     /* borrowed; the label key */
     bool is_strict;        /* only nodes with the keys of all required constraints */
     bool skips_unselected; /* excludes nodes that fail the selector or affinity */
     bool skips_tainted;    /* excludes nodes with untolerated taints */
-    uint32_t *part_of;     /* owned; by node; NO_DOMAIN: excluded */
-    uint32_t part_count;   /* domains are numbered from 0 */
+    uint32_t *domain_of;     /* owned; by node; NO_DOMAIN: excluded */
+    uint32_t domain_count;   /* domains are numbered from 0 */
 };
 struct term {
-    struct pod_term says;              /* borrows from the pod until topology_new returns */
-    const struct division *division;   /* borrowed */
-    const struct headcount *headcount; /* borrowed; NULL: none, or several */
+    struct pod_term spec;              /* borrows from the pod until topology_new returns */
+    const struct partition *partition;   /* borrowed */
+    const struct selector_count *counter; /* borrowed; NULL: none, or several */
     bool counts_itself;                /* the count matches this pod too */
     uint64_t seen;                     /* change count at the last summation; 0: never */
     int64_t *pods;                     /* owned; by domain */
@@ -33,12 +33,12 @@ struct term {
 };
 struct topology {
     const struct cohort *cohort; /* borrowed; the pod's */
-    uint32_t *places;            /* owned; each node's slot in the selector counts */
+    uint32_t *slots;            /* owned; each node's slot in the selector counts */
     size_t node_count;
     struct term *terms;          /* owned */
     size_t count;
-    struct division *divisions;  /* owned; capacity for one per term */
-    size_t division_count;
+    struct partition *partitions;  /* owned; capacity for one per term */
+    size_t partition_count;
     bool is_first;               /* the first pod of a group with affinity to itself */
 };
 
@@ -48,152 +48,152 @@ void topology_free(struct topology *topology)
         for (size_t i = 0; i < topology->count; i++) {
             tt_free(topology->terms[i].pods);
         }
-        for (size_t i = 0; i < topology->division_count; i++) {
-            tt_free(topology->divisions[i].part_of);
+        for (size_t i = 0; i < topology->partition_count; i++) {
+            tt_free(topology->partitions[i].domain_of);
         }
-        tt_free(topology->divisions);
-        tt_free(topology->places);
+        tt_free(topology->partitions);
+        tt_free(topology->slots);
         tt_free(topology->terms);
         tt_free(topology);
     }
 }
 
-bool topology_matters(const struct resident *resident)
+bool topology_applies(const struct counted_pod *counted)
 {
-    return resident->holds.count > 0 ||
-           (resident->cohort != NULL && resident->cohort->refuser_count > 0);
+    return counted->holds.count > 0 ||
+           (counted->cohort != NULL && counted->cohort->anti_affinity_count > 0);
 }
 
 /* ---- domains ---- */
 
-static struct tt_str label_of(const struct placement_node *node, struct tt_str key)
+static struct tt_str label_of(const struct node_info *node, struct tt_str key)
 {
     yyjson_val *labels = tt_json_get(node->view.root, "metadata.labels");
     return tt_json_str_of(yyjson_obj_getn(labels, key.ptr, key.len));
 }
 
 /* Reports whether the node has the topology keys of all required spread constraints. */
-static bool has_all_labels(const struct topology *topology, const struct placement_node *node)
+static bool has_all_labels(const struct topology *topology, const struct node_info *node)
 {
     for (size_t i = 0; i < topology->count; i++) {
-        const struct pod_term *says = &topology->terms[i].says;
-        if (says->kind == POD_TERM_SPREAD && says->weight == 0 &&
-            label_of(node, says->key).ptr == NULL) {
+        const struct pod_term *spec = &topology->terms[i].spec;
+        if (spec->kind == POD_TERM_SPREAD && spec->weight == 0 &&
+            label_of(node, spec->key).ptr == NULL) {
             return false;
         }
     }
     return true;
 }
 
-static void divide(const struct topology *topology, const struct placement *placement,
-                   const struct tt_view *pod, struct division *division)
+static void assign_domains(const struct topology *topology, const struct sched_cache *cache,
+                   const struct tt_view *pod, struct partition *partition)
 {
-    struct tt_map *parts = tt_map_new(NODES_MAX, NULL); /* label value to its first node's domain_of */
-    division->part_of = tt_xcalloc(placement->node_count + 1, sizeof *division->part_of);
+    struct tt_map *domains = tt_map_new(NODES_MAX, NULL); /* label value to its first node's domain_of */
+    partition->domain_of = tt_xcalloc(cache->node_count + 1, sizeof *partition->domain_of);
     struct affinity affinity = affinity_of(pod);
-    for (size_t i = 0; i < placement->node_count; i++) {
-        const struct placement_node *node = placement->nodes[i];
-        struct tt_str value = label_of(node, division->key);
-        bool is_out =
-            value.ptr == NULL || (division->is_strict && !has_all_labels(topology, node)) ||
-            (division->skips_unselected && !affinity_allows(&affinity, node->view.root)) ||
-            (division->skips_tainted && !affinity_tolerates(pod, node->taints));
-        const uint32_t *first = is_out ? NULL : tt_map_get(parts, value);
-        uint32_t *part = &division->part_of[i];
-        *part = first != NULL ? *first : NO_PART;
-        if (!is_out && first == NULL && tt_map_set(parts, value, part, NULL) == TT_OK) {
-            *part = division->part_count++;
+    for (size_t i = 0; i < cache->node_count; i++) {
+        const struct node_info *node = cache->nodes[i];
+        struct tt_str value = label_of(node, partition->key);
+        bool is_excluded =
+            value.ptr == NULL || (partition->is_strict && !has_all_labels(topology, node)) ||
+            (partition->skips_unselected && !affinity_allows(&affinity, node->view.root)) ||
+            (partition->skips_tainted && !affinity_tolerates(pod, node->taints));
+        const uint32_t *first = is_excluded ? NULL : tt_map_get(domains, value);
+        uint32_t *domain = &partition->domain_of[i];
+        *domain = first != NULL ? *first : NO_DOMAIN;
+        if (!is_excluded && first == NULL && tt_map_set(domains, value, domain, NULL) == TT_OK) {
+            *domain = partition->domain_count++;
         }
     }
-    tt_map_free(parts);
+    tt_map_free(domains);
 }
 
 /* Returns the partition for a term, sharing it with terms that partition the nodes in the same
  * way. */
-static const struct division *division_of(struct topology *topology,
-                                          const struct placement *placement,
-                                          const struct tt_view *pod, const struct pod_term *says)
+static const struct partition *partition_of(struct topology *topology,
+                                          const struct sched_cache *cache,
+                                          const struct tt_view *pod, const struct pod_term *spec)
 {
-    const struct division wanted = {.key = says->key,
-                                    .is_strict = says->kind == POD_TERM_SPREAD && says->weight == 0,
-                                    .skips_unselected = says->skips_unselected,
-                                    .skips_tainted = says->skips_tainted};
-    for (size_t i = 0; i < topology->division_count; i++) {
-        const struct division *division = &topology->divisions[i];
-        if (tt_str_eq(division->key, wanted.key) && division->is_strict == wanted.is_strict &&
-            division->skips_unselected == wanted.skips_unselected &&
-            division->skips_tainted == wanted.skips_tainted) {
-            return division;
+    const struct partition needed = {.key = spec->key,
+                                    .is_strict = spec->kind == POD_TERM_SPREAD && spec->weight == 0,
+                                    .skips_unselected = spec->skips_unselected,
+                                    .skips_tainted = spec->skips_tainted};
+    for (size_t i = 0; i < topology->partition_count; i++) {
+        const struct partition *partition = &topology->partitions[i];
+        if (tt_str_eq(partition->key, needed.key) && partition->is_strict == needed.is_strict &&
+            partition->skips_unselected == needed.skips_unselected &&
+            partition->skips_tainted == needed.skips_tainted) {
+            return partition;
         }
     }
-    struct division *division = &topology->divisions[topology->division_count++];
-    *division = wanted;
-    divide(topology, placement, pod, division);
-    return division;
+    struct partition *partition = &topology->partitions[topology->partition_count++];
+    *partition = needed;
+    assign_domains(topology, cache, pod, partition);
+    return partition;
 }
 
-static void add(struct topology *topology, const struct pod_term *says)
+static void add(struct topology *topology, const struct pod_term *spec)
 {
     topology->terms = tt_xrealloc(topology->terms, (topology->count + 1) * sizeof *topology->terms);
-    topology->terms[topology->count++] = (struct term){.says = *says};
+    topology->terms[topology->count++] = (struct term){.spec = *spec};
 }
 
 /* Adds one term per topology key for the anti-affinity of existing pods. */
-static void read_refusals(struct topology *topology)
+static void add_existing_anti_affinity(struct topology *topology)
 {
-    const struct headcounts *choosers = &topology->cohort->choosers;
+    const struct counter_list *matchers = &topology->cohort->matchers;
     size_t own = topology->count;
-    for (size_t i = 0; topology->cohort->refuser_count > 0 && i < choosers->count; i++) {
-        const struct pod_term says = {.kind = POD_TERM_REFUSED,
-                                      .key = choosers->items[i]->topology_key};
+    for (size_t i = 0; topology->cohort->anti_affinity_count > 0 && i < matchers->count; i++) {
+        const struct pod_term spec = {.kind = POD_TERM_EXISTING_ANTI,
+                                      .key = matchers->items[i]->topology_key};
         size_t at = own;
-        while (at < topology->count && !tt_str_eq(topology->terms[at].says.key, says.key)) {
+        while (at < topology->count && !tt_str_eq(topology->terms[at].spec.key, spec.key)) {
             at++;
         }
-        if (says.key.len > 0 && at == topology->count) {
-            add(topology, &says);
+        if (spec.key.len > 0 && at == topology->count) {
+            add(topology, &spec);
         }
     }
 }
 
 /* Scales the weights so that the strongest preferred term has PREFERENCE_SCORE. */
-static void scale_wishes(struct topology *topology)
+static void scale_weights(struct topology *topology)
 {
     int64_t most = 1;
     for (size_t i = 0; i < topology->count; i++) {
-        int64_t weight = topology->terms[i].says.weight;
+        int64_t weight = topology->terms[i].spec.weight;
         most = weight > most ? weight : most;
     }
     for (size_t i = 0; i < topology->count; i++) {
-        topology->terms[i].says.weight = topology->terms[i].says.weight * WISH / most;
+        topology->terms[i].spec.weight = topology->terms[i].spec.weight * PREFERENCE_SCORE / most;
     }
 }
 
-struct topology *topology_new(const struct placement *placement, const struct tt_view *pod,
-                              const struct resident *resident)
+struct topology *topology_new(const struct sched_cache *cache, const struct tt_view *pod,
+                              const struct counted_pod *counted)
 {
     struct pod_terms terms;
     struct topology *topology = TT_NEW(struct topology);
-    topology->cohort = resident->cohort;
-    topology->node_count = placement->node_count;
-    topology->places = tt_xcalloc(placement->node_count + 1, sizeof *topology->places);
-    for (size_t i = 0; i < placement->node_count; i++) {
-        topology->places[i] = placement->nodes[i]->place;
+    topology->cohort = counted->cohort;
+    topology->node_count = cache->node_count;
+    topology->slots = tt_xcalloc(cache->node_count + 1, sizeof *topology->slots);
+    for (size_t i = 0; i < cache->node_count; i++) {
+        topology->slots[i] = cache->nodes[i]->slot;
     }
     pod_terms_read(pod, &terms);
     for (size_t i = 0; i < terms.count; i++) {
         add(topology, &terms.items[i]);
     }
-    read_refusals(topology);
-    scale_wishes(topology);
-    topology->divisions = tt_xcalloc(topology->count + 1, sizeof *topology->divisions);
+    add_existing_anti_affinity(topology);
+    scale_weights(topology);
+    topology->partitions = tt_xcalloc(topology->count + 1, sizeof *topology->partitions);
     for (size_t i = 0; i < topology->count; i++) {
         struct term *term = &topology->terms[i];
-        term->division = division_of(topology, placement, pod, &term->says);
-        term->pods = tt_xcalloc((size_t)term->division->part_count + 1, sizeof *term->pods);
-        term->headcount = census_find(placement->census, term->says.text); /* "" finds none */
+        term->partition = partition_of(topology, cache, pod, &term->spec);
+        term->pods = tt_xcalloc((size_t)term->partition->domain_count + 1, sizeof *term->pods);
+        term->counter = selector_counts_find(cache->counts, term->spec.text); /* "" finds none */
         term->counts_itself =
-            term->headcount != NULL && headcount_chooses(term->headcount, topology->cohort);
+            term->counter != NULL && selector_count_matches(term->counter, topology->cohort);
     }
     pod_terms_fini(&terms);
     return topology;
@@ -202,50 +202,50 @@ struct topology *topology_new(const struct placement *placement, const struct tt
 /* ---- counting ---- */
 
 static void add_up(const struct topology *topology, const struct term *term,
-                   const struct headcount *headcount)
+                   const struct selector_count *counter)
 {
     for (size_t i = 0; i < topology->node_count; i++) {
-        uint32_t part = term->division->part_of[i], place = topology->places[i];
-        if (part != NO_PART && place < headcount->place_count) {
-            const struct here *here = &headcount->places[place];
-            term->pods[part] +=
-                here->pods - (term->says.kind == POD_TERM_SPREAD ? here->ending : 0);
+        uint32_t domain = term->partition->domain_of[i], slot = topology->slots[i];
+        if (domain != NO_DOMAIN && slot < counter->slot_count) {
+            const struct node_tally *tally = &counter->slots[slot];
+            term->pods[domain] +=
+                tally->pods - (term->spec.kind == POD_TERM_SPREAD ? tally->deleting : 0);
         }
     }
 }
 
 /* Returns the term's i-th selector count, or NULL. Only existing anti-affinity has several. */
-static const struct headcount *headcount_at(const struct topology *topology,
+static const struct selector_count *counter_at(const struct topology *topology,
                                             const struct term *term, size_t i)
 {
-    const struct headcounts *choosers = &topology->cohort->choosers;
-    if (term->says.kind != POD_TERM_REFUSED) {
-        return i == 0 ? term->headcount : NULL;
+    const struct counter_list *matchers = &topology->cohort->matchers;
+    if (term->spec.kind != POD_TERM_EXISTING_ANTI) {
+        return i == 0 ? term->counter : NULL;
     }
-    return i < choosers->count ? choosers->items[i] : NULL;
+    return i < matchers->count ? matchers->items[i] : NULL;
 }
 
 static void count_term(const struct topology *topology, struct term *term)
 {
-    const struct headcount *headcount;
+    const struct selector_count *counter;
     uint64_t changes = 1;
-    for (size_t i = 0; (headcount = headcount_at(topology, term, i)) != NULL; i++) {
-        changes += headcount->changes;
+    for (size_t i = 0; (counter = counter_at(topology, term, i)) != NULL; i++) {
+        changes += counter->changes;
     }
     if (changes == term->seen) {
         return;
     }
     term->seen = changes;
-    memset(term->pods, 0, term->division->part_count * sizeof *term->pods);
-    for (size_t i = 0; (headcount = headcount_at(topology, term, i)) != NULL; i++) {
-        if (term->says.kind != POD_TERM_REFUSED ||
-            tt_str_eq(headcount->topology_key, term->says.key)) {
-            add_up(topology, term, headcount);
+    memset(term->pods, 0, term->partition->domain_count * sizeof *term->pods);
+    for (size_t i = 0; (counter = counter_at(topology, term, i)) != NULL; i++) {
+        if (term->spec.kind != POD_TERM_EXISTING_ANTI ||
+            tt_str_eq(counter->topology_key, term->spec.key)) {
+            add_up(topology, term, counter);
         }
     }
     term->total = 0;
-    term->least = term->division->part_count > 0 ? INT64_MAX : 0;
-    for (size_t i = 0; i < term->division->part_count; i++) {
+    term->least = term->partition->domain_count > 0 ? INT64_MAX : 0;
+    for (size_t i = 0; i < term->partition->domain_count; i++) {
         term->total += term->pods[i];
         term->least = term->pods[i] < term->least ? term->pods[i] : term->least;
     }
@@ -257,7 +257,7 @@ void topology_count(struct topology *topology)
     for (size_t i = 0; i < topology->count; i++) {
         struct term *term = &topology->terms[i];
         count_term(topology, term);
-        if (term->says.kind == POD_TERM_NEAR && term->says.weight == 0) {
+        if (term->spec.kind == POD_TERM_AFFINITY && term->spec.weight == 0) {
             topology->is_first &= term->total == 0 && term->counts_itself;
         }
     }
@@ -265,71 +265,71 @@ void topology_count(struct topology *topology)
 
 /* ---- one node ---- */
 
-static enum topology_lack judge_spread(const struct term *term, uint32_t part)
+static enum topology_result filter_spread(const struct term *term, uint32_t domain)
 {
-    if (part == NO_PART) {
+    if (domain == NO_DOMAIN) {
         return TOPOLOGY_UNLABELLED;
     }
-    int64_t least = term->division->part_count < term->says.parts_min ? 0 : term->least;
-    bool is_even = term->headcount != NULL &&
-                   term->pods[part] + (term->counts_itself ? 1 : 0) - least <= term->says.skew_max;
-    return is_even ? TOPOLOGY_FITS : TOPOLOGY_UNEVEN;
+    int64_t least = term->partition->domain_count < term->spec.domains_min ? 0 : term->least;
+    bool is_even = term->counter != NULL &&
+                   term->pods[domain] + (term->counts_itself ? 1 : 0) - least <= term->spec.skew_max;
+    return is_even ? TOPOLOGY_FITS : TOPOLOGY_SKEW;
 }
 
-enum topology_lack topology_judge(const struct topology *topology, size_t node)
+enum topology_result topology_filter(const struct topology *topology, size_t node)
 {
-    enum topology_lack lack = TOPOLOGY_FITS;
-    for (size_t i = 0; lack == TOPOLOGY_FITS && i < topology->count; i++) {
+    enum topology_result result = TOPOLOGY_FITS;
+    for (size_t i = 0; result == TOPOLOGY_FITS && i < topology->count; i++) {
         const struct term *term = &topology->terms[i];
-        uint32_t part = term->division->part_of[node];
-        int64_t pods = part != NO_PART ? term->pods[part] : 0;
-        if (term->says.weight != 0) {
+        uint32_t domain = term->partition->domain_of[node];
+        int64_t pods = domain != NO_DOMAIN ? term->pods[domain] : 0;
+        if (term->spec.weight != 0) {
             continue;
         }
-        switch (term->says.kind) {
-        case POD_TERM_NEAR:
-            lack = part != NO_PART && (pods > 0 || topology->is_first) ? lack : TOPOLOGY_TOO_FAR;
+        switch (term->spec.kind) {
+        case POD_TERM_AFFINITY:
+            result = domain != NO_DOMAIN && (pods > 0 || topology->is_first) ? result : TOPOLOGY_AFFINITY;
             break;
-        case POD_TERM_AWAY:
-            lack = pods == 0 && term->headcount != NULL ? lack : TOPOLOGY_TOO_NEAR;
+        case POD_TERM_ANTI_AFFINITY:
+            result = pods == 0 && term->counter != NULL ? result : TOPOLOGY_ANTI_AFFINITY;
             break;
-        case POD_TERM_REFUSED:
-            lack = pods == 0 ? lack : TOPOLOGY_REFUSED;
+        case POD_TERM_EXISTING_ANTI:
+            result = pods == 0 ? result : TOPOLOGY_EXISTING_ANTI;
             break;
         case POD_TERM_SPREAD:
-            lack = judge_spread(term, part);
+            result = filter_spread(term, domain);
             break;
         }
     }
-    return lack;
+    return result;
 }
 
-double topology_wish(const struct topology *topology, size_t node)
+double topology_score(const struct topology *topology, size_t node)
 {
-    double wish = 0;
+    double score = 0;
     for (size_t i = 0; i < topology->count; i++) {
         const struct term *term = &topology->terms[i];
-        uint32_t part = term->division->part_of[node];
-        double parts = term->division->part_count;
+        uint32_t domain = term->partition->domain_of[node];
+        double domains = term->partition->domain_count;
         double share = 0; /* of the pods in this domain; 1: an even share */
-        if (part != NO_PART && term->total > 0) {
-            share = (double)term->pods[part] * parts / (double)term->total;
-        } else if (part == NO_PART && term->says.kind == POD_TERM_SPREAD) {
-            share = parts; /* as if it held all pods */
+        if (domain != NO_DOMAIN && term->total > 0) {
+            share = (double)term->pods[domain] * domains / (double)term->total;
+        } else if (domain == NO_DOMAIN && term->spec.kind == POD_TERM_SPREAD) {
+            share = domains; /* as if it held all pods */
         }
-        wish +=
-            (double)(term->says.kind == POD_TERM_NEAR ? term->says.weight : -term->says.weight) *
+        score +=
+            (double)(term->spec.kind == POD_TERM_AFFINITY ? term->spec.weight : -term->spec.weight) *
             share;
     }
-    return wish;
+    return score;
 }
 
-bool topology_needs(const struct topology *topology, const struct resident *other)
+bool topology_needs(const struct topology *topology, const struct counted_pod *other)
 {
     for (size_t i = 0; i < topology->count; i++) {
         const struct term *term = &topology->terms[i];
-        if (term->says.kind == POD_TERM_NEAR && term->says.weight == 0 && term->headcount != NULL &&
-            headcount_chooses(term->headcount, other->cohort)) {
+        if (term->spec.kind == POD_TERM_AFFINITY && term->spec.weight == 0 && term->counter != NULL &&
+            selector_count_matches(term->counter, other->cohort)) {
             return true;
         }
     }

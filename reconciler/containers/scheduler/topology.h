@@ -13,29 +13,29 @@
 
 #include "reconciler/containers/scheduler/cache.h"
 
-enum topology_lack {
+enum topology_result {
     TOPOLOGY_FITS,
-    TOPOLOGY_TOO_FAR,    /* required pod affinity */
-    TOPOLOGY_TOO_NEAR,   /* required pod anti-affinity */
-    TOPOLOGY_REFUSED,    /* an existing pod's anti-affinity */
-    TOPOLOGY_UNEVEN,     /* maxSkew of a spread constraint */
+    TOPOLOGY_AFFINITY,    /* required pod affinity */
+    TOPOLOGY_ANTI_AFFINITY,   /* required pod anti-affinity */
+    TOPOLOGY_EXISTING_ANTI,    /* an existing pod's anti-affinity */
+    TOPOLOGY_SKEW,     /* maxSkew of a spread constraint */
     TOPOLOGY_UNLABELLED, /* the node lacks a spread constraint's topology key */
 };
 
 /* Reports whether any inter-pod term applies to the pod. The check is cheap and usually false. */
-bool topology_matters(const struct resident *resident);
+bool topology_applies(const struct counted_pod *counted);
 struct topology;
 /* Builds the topology for the pods of one cohort that have the same terms. */
-struct topology *topology_new(const struct placement *placement, const struct tt_view *pod,
-                              const struct resident *resident);
+struct topology *topology_new(const struct sched_cache *cache, const struct tt_view *pod,
+                              const struct counted_pod *counted);
 void topology_free(struct topology *topology); /* accepts NULL */
 /* Updates the per-domain counts. Call it before evaluating nodes for the next pod. */
 void topology_count(struct topology *topology);
 /* Evaluates the required terms for the node with this index in cache->nodes. */
-enum topology_lack topology_judge(const struct topology *topology, size_t node);
+enum topology_result topology_filter(const struct topology *topology, size_t node);
 /* Returns the node's score from the preferred terms, in thousandths of an even share. */
-double topology_wish(const struct topology *topology, size_t node);
+double topology_score(const struct topology *topology, size_t node);
 /* Reports whether `other` matches the pod's required affinity, so that it must not be preempted. */
-bool topology_needs(const struct topology *topology, const struct resident *other);
+bool topology_needs(const struct topology *topology, const struct counted_pod *other);
 
 #endif

@@ -11,55 +11,55 @@
 
 #define SCHEDULED "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
-enum { JOBS_MAX = 4096, DELETE_MAX = 50, DAY_MS = 86400000, AGAIN_MS = 60000, AHEAD_S_MAX = 3600 };
+enum { JOBS_MAX = 4096, DELETE_MAX = 50, DAY_MS = 86400000, RETRY_MS = 60000, AHEAD_S_MAX = 3600 };
 
-enum job_state { JOB_RUNS, JOB_IS_GOOD, JOB_HAS_FAILED };
+enum job_state { JOB_ACTIVE, JOB_SUCCEEDED, JOB_FAILED };
 struct job {
     const struct tt_item *item; /* borrowed from the version */
     struct tt_str name, uid;    /* in the arena */
     enum job_state state;       /* from its conditions */
 };
-struct cronjob_plan {
+struct cronjob_pass {
     struct tt_pass *pass; /* borrowed */
     struct tt_view cron;  /* the CronJob */
     yyjson_val *spec;
     struct job *jobs;     /* owned Jobs, in the arena */
     size_t job_count;
-    uint64_t good_ms;     /* time of the latest success */
-    int64_t served;       /* latest scheduled time that has a Job; seconds */
+    uint64_t success_ms;     /* time of the latest success */
+    int64_t scheduled;       /* latest scheduled time that has a Job; seconds */
     bool is_replacing;    /* the running Jobs are being deleted */
 };
 
 /* ---- owned Jobs ---- */
 
-static struct tt_str keep(const struct cronjob_plan *plan, struct tt_str text)
+static struct tt_str copy_str(const struct cronjob_pass *rec, struct tt_str text)
 {
-    const char *copy = tt_arena_strndup(plan->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    const char *copy = tt_arena_strndup(rec->pass->arena, text.len > 0 ? text.ptr : "", text.len);
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
-static int see_job(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int collect_job(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct cronjob_plan *plan = ctx;
+    struct cronjob_pass *rec = ctx;
     struct tt_str kind, name, uid;
     uint64_t at = 0;
     (void)err; /* cannot fail */
     if (!tt_view_controller(view, &kind, &name, &uid) ||
-        !tt_str_eq(uid, tt_view_uid(&plan->cron)) || tt_view_is_deleting(view)) {
+        !tt_str_eq(uid, tt_view_uid(&rec->cron)) || tt_view_is_deleting(view)) {
         return TT_OK;
     }
-    if (plan->job_count == JOBS_MAX) {
+    if (rec->job_count == JOBS_MAX) {
         return TT_OK; /* handled after others are deleted */
     }
-    struct job *job = &plan->jobs[plan->job_count++];
+    struct job *job = &rec->jobs[rec->job_count++];
     *job = (struct job){.item = view->item,
-                        .name = keep(plan, view->ref.name),
-                        .uid = keep(plan, tt_view_uid(view)),
-                        .state = tt_view_condition_true(view, "Complete", &at)  ? JOB_IS_GOOD
-                                 : tt_view_condition_true(view, "Failed", NULL) ? JOB_HAS_FAILED
-                                                                                : JOB_RUNS};
-    if (job->state == JOB_IS_GOOD && at > plan->good_ms) {
-        plan->good_ms = at;
+                        .name = copy_str(rec, view->ref.name),
+                        .uid = copy_str(rec, tt_view_uid(view)),
+                        .state = tt_view_condition_true(view, "Complete", &at)  ? JOB_SUCCEEDED
+                                 : tt_view_condition_true(view, "Failed", NULL) ? JOB_FAILED
+                                                                                : JOB_ACTIVE};
+    if (job->state == JOB_SUCCEEDED && at > rec->success_ms) {
+        rec->success_ms = at;
     }
     return TT_OK;
 }
@@ -72,29 +72,29 @@ static int newest_first(const void *left, const void *right)
            (a->item->create_revision > b->item->create_revision);
 }
 
-static int delete_job(struct cronjob_plan *plan, const struct job *job, struct tt_err *err)
+static int delete_job(struct cronjob_pass *rec, const struct job *job, struct tt_err *err)
 {
     struct tt_view view;
-    int r = tt_pass_peek(plan->pass, job->item, &view, err);
+    int r = tt_pass_peek(rec->pass, job->item, &view, err);
     if (r == TT_OK) {
-        r = tt_pass_delete(plan->pass, &view, -1, err);
+        r = tt_pass_delete(rec->pass, &view, -1, err);
     }
     if (r == TT_OK) {
-        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "SuccessfulDelete",
+        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_NORMAL, "SuccessfulDelete",
                       "Deleted job %.*s", TT_STR_ARG(job->name));
     }
     return r;
 }
 
 /* Deletes the Jobs in `state`, except the newest `left`. */
-static int delete_jobs(struct cronjob_plan *plan, enum job_state state, int64_t left,
+static int delete_jobs(struct cronjob_pass *rec, enum job_state state, int64_t left,
                        struct tt_err *err)
 {
     int r = TT_OK;
     int64_t deleted = 0;
-    for (size_t i = 0; r == TT_OK && i < plan->job_count && deleted < DELETE_MAX; i++) {
-        if (plan->jobs[i].state == state && left-- <= 0) {
-            r = delete_job(plan, &plan->jobs[i], err);
+    for (size_t i = 0; r == TT_OK && i < rec->job_count && deleted < DELETE_MAX; i++) {
+        if (rec->jobs[i].state == state && left-- <= 0) {
+            r = delete_job(rec, &rec->jobs[i], err);
             deleted++;
         }
     }
@@ -108,13 +108,13 @@ struct due {
     int64_t next_ms; /* until the next scheduled time */
 };
 
-static int find_due(const struct cronjob_plan *plan, struct due *ret, struct tt_err *err)
+static int find_due(const struct cronjob_pass *rec, struct due *ret, struct tt_err *err)
 {
-    struct tt_str name = tt_json_get_str(plan->spec, "timeZone");
+    struct tt_str name = tt_json_get_str(rec->spec, "timeZone");
     struct tt_cron cron;
     struct tt_zone *zone = NULL;
-    int64_t now = (int64_t)(plan->pass->now_ms / 1000);
-    if (!tt_cron_parse(tt_json_get_str(plan->spec, "schedule"), &cron)) {
+    int64_t now = (int64_t)(rec->pass->now_ms / 1000);
+    if (!tt_cron_parse(tt_json_get_str(rec->spec, "schedule"), &cron)) {
         return TT_FAIL(err, TT_EINVALID, "cannot parse the schedule");
     }
     int r = name.len > 0 ? tt_zone_read(name, &zone, err) : TT_OK;
@@ -128,7 +128,7 @@ static int find_due(const struct cronjob_plan *plan, struct due *ret, struct tt_
     last = last == INT64_MIN ? last : last - tt_zone_offset(zone, last - offset);
     next = next == INT64_MIN ? now + DAY_MS / 1000 : next - tt_zone_offset(zone, next - offset);
     tt_zone_free(zone);
-    int64_t wait = next > now ? (next - now) * 1000 - (int64_t)(plan->pass->now_ms % 1000) : 1000;
+    int64_t wait = next > now ? (next - now) * 1000 - (int64_t)(rec->pass->now_ms % 1000) : 1000;
     *ret = (struct due){last, wait < DAY_MS ? wait : DAY_MS};
     return TT_OK;
 }
@@ -141,23 +141,23 @@ static int64_t time_of(const struct tt_view *view, const char *path)
 
 /* Returns the last scheduled time, or the creation time if there is none. Only later times are
  * due. */
-static int64_t served_until(const struct cronjob_plan *plan)
+static int64_t last_scheduled(const struct cronjob_pass *rec)
 {
-    int64_t served = time_of(&plan->cron, "status.lastScheduleTime");
-    return served != INT64_MIN ? served : time_of(&plan->cron, "metadata.creationTimestamp");
+    int64_t scheduled = time_of(&rec->cron, "status.lastScheduleTime");
+    return scheduled != INT64_MIN ? scheduled : time_of(&rec->cron, "metadata.creationTimestamp");
 }
 
 /* Reports whether a Job must be created for this time. Records an Event if its deadline was
  * missed. */
-static bool is_open(const struct cronjob_plan *plan, int64_t due)
+static bool needs_job(const struct cronjob_pass *rec, int64_t due)
 {
-    int64_t late_max = tt_json_get_i64(plan->spec, "startingDeadlineSeconds", INT64_MAX);
-    int64_t late = (int64_t)(plan->pass->now_ms / 1000) - due;
-    if (due == INT64_MIN || due <= served_until(plan)) {
+    int64_t late_max = tt_json_get_i64(rec->spec, "startingDeadlineSeconds", INT64_MAX);
+    int64_t late = (int64_t)(rec->pass->now_ms / 1000) - due;
+    if (due == INT64_MIN || due <= last_scheduled(rec)) {
         return false;
     }
     if (late > late_max) {
-        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "MissSchedule",
+        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_WARNING, "MissSchedule",
                       "Missed scheduled time to start a job: %lld s ago", (long long)late);
         return false;
     }
@@ -166,21 +166,21 @@ static bool is_open(const struct cronjob_plan *plan, int64_t due)
 
 /* ---- creating a Job ---- */
 
-static char *name_of(const struct cronjob_plan *plan, int64_t due)
+static char *name_of(const struct cronjob_pass *rec, int64_t due)
 {
-    return tt_arena_printf(plan->pass->arena, "%.*s-%lld", TT_STR_ARG(plan->cron.ref.name),
+    return tt_arena_printf(rec->pass->arena, "%.*s-%lld", TT_STR_ARG(rec->cron.ref.name),
                            (long long)(due / 60));
 }
 
-static int create_job(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
+static int create_job(struct cronjob_pass *rec, int64_t due, struct tt_err *err)
 {
-    yyjson_val *template = yyjson_obj_get(plan->spec, "jobTemplate");
+    yyjson_val *template = yyjson_obj_get(rec->spec, "jobTemplate");
     const struct tt_kind *kind =
-        tt_kinds_kind(plan->pass->kinds, TT_STR("batch/v1"), TT_STR("Job"));
-    yyjson_mut_doc *doc = tt_json_new(plan->pass->arena);
+        tt_kinds_kind(rec->pass->kinds, TT_STR("batch/v1"), TT_STR("Job"));
+    yyjson_mut_doc *doc = tt_json_new(rec->pass->arena);
     yyjson_mut_val *owner =
-        owner_reference(doc, &plan->cron, tt_pass_kind(plan->pass, &plan->cron.ref));
-    char *name = name_of(plan, due);
+        owner_reference(doc, &rec->cron, tt_pass_kind(rec->pass, &rec->cron.ref));
+    char *name = name_of(rec, due);
     char at[TT_TIME_TEXT_SIZE];
     struct tt_str when = tt_str(at, tt_time_format((uint64_t)due * 1000, at));
     yyjson_mut_val *job = TT_JSON_BUILD(
@@ -194,83 +194,83 @@ static int create_job(struct cronjob_plan *plan, int64_t due, struct tt_err *err
         return TT_FAIL(err, TT_ETOOLARGE, "create job: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, job);
-    if (!put_mark(doc, "annotations", SCHEDULED, when)) {
+    if (!put_metadata_entry(doc, "annotations", SCHEDULED, when)) {
         return TT_FAIL(err, TT_ETOOLARGE, "create job: memory limit exceeded");
     }
-    int r = tt_pass_create(plan->pass, kind, plan->cron.ref.ns, doc, err);
+    int r = tt_pass_create(rec->pass, kind, rec->cron.ref.ns, doc, err);
     if (r == TT_OK) {
-        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "SuccessfulCreate",
+        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_NORMAL, "SuccessfulCreate",
                       "Created job %s", name);
-        plan->jobs[plan->job_count++] = (struct job){
-            .name = tt_str_c(name), .uid = keep(plan, tt_json_mut_get_str(job, "metadata.uid"))};
-        plan->served = due;
+        rec->jobs[rec->job_count++] = (struct job){
+            .name = tt_str_c(name), .uid = copy_str(rec, tt_json_mut_get_str(job, "metadata.uid"))};
+        rec->scheduled = due;
     }
     return r;
 }
 
 /* Treats an existing Job with this time's name, such as a manually created one, as the Job of that
  * time. */
-static int find_made(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
+static int find_existing(struct cronjob_pass *rec, int64_t due, struct tt_err *err)
 {
-    char *name = name_of(plan, due);
-    const struct tt_object_ref ref = {TT_STR("batch"), TT_STR("jobs"), plan->cron.ref.ns,
+    char *name = name_of(rec, due);
+    const struct tt_object_ref ref = {TT_STR("batch"), TT_STR("jobs"), rec->cron.ref.ns,
                                       tt_str_c(name != NULL ? name : "")};
     struct tt_view job;
     if (name == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "create job: memory limit exceeded");
     }
-    int r = tt_pass_get(plan->pass, &ref, &job, err);
+    int r = tt_pass_get(rec->pass, &ref, &job, err);
     if (r == TT_OK && job.item != NULL) {
-        plan->served = due;
+        rec->scheduled = due;
     }
     return r;
 }
 
 /* Reports a rejected create (quota exceeded, invalid template) as an Event and clears the error, so
  * that old Jobs are still deleted, which may free quota. */
-static int keep_refusal(struct cronjob_plan *plan, struct tt_err *err)
+static int report_rejection(struct cronjob_pass *rec, struct tt_err *err)
 {
-    tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "FailedCreate",
+    tt_pass_event(rec->pass, &rec->cron, TT_EVENT_WARNING, "FailedCreate",
                   "Error creating job: %s", tt_err_cause(err));
-    if (plan->pass->requeue_after_ms > AGAIN_MS) {
-        plan->pass->requeue_after_ms = AGAIN_MS;
+    if (rec->pass->requeue_after_ms > RETRY_MS) {
+        rec->pass->requeue_after_ms = RETRY_MS;
     }
     tt_err_init(err);
     return TT_OK;
 }
 
-static int serve(struct cronjob_plan *plan, int64_t due, struct tt_err *err)
+static int start_job(struct cronjob_pass *rec, int64_t due, struct tt_err *err)
 {
-    struct tt_str policy = tt_json_get_str(plan->spec, "concurrencyPolicy");
+    struct tt_str policy = tt_json_get_str(rec->spec, "concurrencyPolicy");
     size_t running = 0;
-    int r = find_made(plan, due, err);
-    if (r != TT_OK || plan->served == due) {
+    int r = find_existing(rec, due, err);
+    if (r != TT_OK || rec->scheduled == due) {
         return r;
     }
-    for (size_t i = 0; i < plan->job_count; i++) {
-        running += plan->jobs[i].state == JOB_RUNS;
+    for (size_t i = 0; i < rec->job_count; i++) {
+        running += rec->jobs[i].state == JOB_ACTIVE;
     }
     if (running > 0 && tt_str_eq_c(policy, "Forbid")) {
-        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_NORMAL, "JobAlreadyActive",
+        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_NORMAL, "JobAlreadyActive",
                       "Not starting job because prior execution is running and concurrency policy "
                       "is Forbid");
         return TT_OK; /* retried when the running Job ends */
     }
     if (running > 0 && tt_str_eq_c(policy, "Replace")) {
-        r = delete_jobs(plan, JOB_RUNS, 0, err);
-        plan->is_replacing = true;
+        r = delete_jobs(rec, JOB_ACTIVE, 0, err);
+        rec->is_replacing = true;
         if (r != TT_OK) {
             return r;
         }
     }
-    if (plan->job_count == JOBS_MAX) {
-        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "TooManyJobs",
+    if (rec->job_count == JOBS_MAX) {
+        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_WARNING, "TooManyJobs",
                       "Not starting job because %d jobs already exist", JOBS_MAX);
         return TT_OK;
     }
-    r = create_job(plan, due, err);
-    bool is_refused = r == TT_EINVALID || (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending);
-    return is_refused ? keep_refusal(plan, err) : r;
+    r = create_job(rec, due, err);
+    bool is_rejected = r == TT_EINVALID || (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating);
+    return is_rejected ? report_rejection(rec, err) : r;
 }
 
 /* ---- status ---- */
@@ -282,21 +282,21 @@ static bool put_time(struct tt_object *object, const char *path, uint64_t ms)
            tt_json_set_str(object->doc, object->root, path, tt_str(text, tt_time_format(ms, text)));
 }
 
-static int write_status(struct cronjob_plan *plan, struct tt_err *err)
+static int write_status(struct cronjob_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->cron, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->cron, &object, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_mut_val *active = yyjson_mut_arr(object.doc);
     bool ok = active != NULL;
-    for (size_t i = 0; ok && i < plan->job_count; i++) {
-        const struct job *job = &plan->jobs[i];
-        if (job->state == JOB_RUNS && (!plan->is_replacing || job->item == NULL)) {
+    for (size_t i = 0; ok && i < rec->job_count; i++) {
+        const struct job *job = &rec->jobs[i];
+        if (job->state == JOB_ACTIVE && (!rec->is_replacing || job->item == NULL)) {
             yyjson_mut_val *entry =
                 TT_JSON_BUILD(object.doc, "{apiVersion: %, kind: %, namespace: %, name: %, uid: %}",
-                              TT_IN("batch/v1"), TT_IN("Job"), TT_IN(plan->cron.ref.ns),
+                              TT_IN("batch/v1"), TT_IN("Job"), TT_IN(rec->cron.ref.ns),
                               TT_IN(job->name), TT_IN(job->uid));
             ok = entry != NULL && yyjson_mut_arr_append(active, entry);
         }
@@ -306,58 +306,58 @@ static int write_status(struct cronjob_plan *plan, struct tt_err *err)
     } else {
         ok = ok && tt_json_set(object.doc, object.root, "status.active", active);
     }
-    uint64_t served_ms = plan->served > 0 ? (uint64_t)plan->served * 1000 : 0;
-    ok = ok && put_time(&object, "status.lastScheduleTime", served_ms) &&
-         put_time(&object, "status.lastSuccessfulTime", plan->good_ms);
-    return ok ? tt_pass_update_status(plan->pass, &plan->cron, &object, err)
+    uint64_t scheduled_ms = rec->scheduled > 0 ? (uint64_t)rec->scheduled * 1000 : 0;
+    ok = ok && put_time(&object, "status.lastScheduleTime", scheduled_ms) &&
+         put_time(&object, "status.lastSuccessfulTime", rec->success_ms);
+    return ok ? tt_pass_update_status(rec->pass, &rec->cron, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "write cron job status: memory limit exceeded");
 }
 
 /* ---- the pass ---- */
 
-static int run(struct cronjob_plan *plan, struct tt_err *err)
+static int sync_cronjob(struct cronjob_pass *rec, struct tt_err *err)
 {
     struct due due;
-    int r = delete_jobs(plan, JOB_IS_GOOD,
-                        tt_json_get_i64(plan->spec, "successfulJobsHistoryLimit", 3), err);
+    int r = delete_jobs(rec, JOB_SUCCEEDED,
+                        tt_json_get_i64(rec->spec, "successfulJobsHistoryLimit", 3), err);
     if (r == TT_OK) {
-        r = delete_jobs(plan, JOB_HAS_FAILED,
-                        tt_json_get_i64(plan->spec, "failedJobsHistoryLimit", 1), err);
+        r = delete_jobs(rec, JOB_FAILED,
+                        tt_json_get_i64(rec->spec, "failedJobsHistoryLimit", 1), err);
     }
-    if (r != TT_OK || yyjson_is_true(yyjson_obj_get(plan->spec, "suspend"))) {
+    if (r != TT_OK || yyjson_is_true(yyjson_obj_get(rec->spec, "suspend"))) {
         return r;
     }
-    r = find_due(plan, &due, err);
+    r = find_due(rec, &due, err);
     if (r != TT_OK) { /* the host may get the time zone file later */
-        tt_pass_event(plan->pass, &plan->cron, TT_EVENT_WARNING, "UnknownTimeZone", "%s",
+        tt_pass_event(rec->pass, &rec->cron, TT_EVENT_WARNING, "UnknownTimeZone", "%s",
                       tt_err_cause(err));
         tt_err_init(err);
-        plan->pass->requeue_after_ms = AGAIN_MS;
+        rec->pass->requeue_after_ms = RETRY_MS;
         return TT_OK;
     }
-    plan->pass->requeue_after_ms = (uint64_t)due.next_ms;
-    if (served_until(plan) > (int64_t)(plan->pass->now_ms / 1000) + AHEAD_S_MAX) {
-        plan->served = due.time; /* a clock was ahead, which would block all Jobs until then */
+    rec->pass->requeue_after_ms = (uint64_t)due.next_ms;
+    if (last_scheduled(rec) > (int64_t)(rec->pass->now_ms / 1000) + AHEAD_S_MAX) {
+        rec->scheduled = due.time; /* a clock was ahead, which would block all Jobs until then */
         return TT_OK;
     }
-    return is_open(plan, due.time) ? serve(plan, due.time, err) : TT_OK;
+    return needs_job(rec, due.time) ? start_job(rec, due.time, err) : TT_OK;
 }
 
 static int reconcile_cron(struct tt_controller *self, struct tt_pass *pass,
                           const struct tt_view *view, struct tt_err *err)
 {
-    struct cronjob_plan plan = {.pass = pass, .cron = *view};
-    plan.spec = yyjson_obj_get(plan.cron.root, "spec");
-    plan.jobs = tt_arena_alloc(pass->arena, (JOBS_MAX + 1) * sizeof *plan.jobs);
-    if (plan.jobs == NULL) {
+    struct cronjob_pass rec = {.pass = pass, .cron = *view};
+    rec.spec = yyjson_obj_get(rec.cron.root, "spec");
+    rec.jobs = tt_arena_alloc(pass->arena, (JOBS_MAX + 1) * sizeof *rec.jobs);
+    if (rec.jobs == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "list the cron job's jobs: memory limit exceeded");
     }
-    int r = tt_controller_each_owned(self, pass, &plan.cron, see_job, &plan, err);
+    int r = tt_controller_each_owned(self, pass, &rec.cron, collect_job, &rec, err);
     if (r == TT_OK) {
-        qsort(plan.jobs, plan.job_count, sizeof *plan.jobs, newest_first);
-        r = run(&plan, err);
+        qsort(rec.jobs, rec.job_count, sizeof *rec.jobs, newest_first);
+        r = sync_cronjob(&rec, err);
     }
-    return r == TT_OK ? write_status(&plan, err) : r;
+    return r == TT_OK ? write_status(&rec, err) : r;
 }
 
 static const struct tt_controller declaration = {

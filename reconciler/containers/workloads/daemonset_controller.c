@@ -17,20 +17,20 @@
 enum {
     CHANGES_MAX = 50, /* creations, and also deletions, per pass */
     COUNT_MAX = 1 << 17,
-    ENDED_REST_MS = 5000, /* minimum age of a finished pod before it is replaced */
-    REFUSED_AGAIN_MS = 5000,
+    REPLACE_DELAY_MS = 5000, /* minimum age of a finished pod before it is replaced */
+    RETRY_MS = 5000,
 };
 
 struct member {
     const struct tt_item *item; /* borrowed from the version */
     struct tt_str node;         /* in the arena */
     struct tt_str hash;         /* revision hash; in the arena */
-    bool is_ending;
-    bool has_ended;             /* Succeeded or Failed */
+    bool is_deleting;
+    bool is_finished;             /* Succeeded or Failed */
     bool is_ready;
     bool is_available;          /* Ready for minReadySeconds */
 };
-struct daemonset_plan {
+struct daemonset_pass {
     struct tt_pass *pass;                     /* borrowed */
     struct tt_view set;
     struct tt_view template;                  /* the pod template, viewed as a pod */
@@ -42,70 +42,70 @@ struct daemonset_plan {
     size_t created, deleted;                  /* in this pass */
     int64_t surge_max; /* nodes that may have both an old and a new pod */
     int64_t current, misplaced, ready, updated, available; /* for the status */
-    bool moved;                                            /* pods were adopted or released */
-    bool is_refused;                                       /* a create was rejected: stop creating */
+    bool owners_changed;                                            /* pods were adopted or released */
+    bool is_rejected;                                       /* a create was rejected: stop creating */
 };
 
 /* ---- pods ---- */
 
-static struct tt_str keep(const struct daemonset_plan *plan, struct tt_str text)
+static struct tt_str copy_str(const struct daemonset_pass *rec, struct tt_str text)
 {
-    const char *copy = tt_arena_strndup(plan->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    const char *copy = tt_arena_strndup(rec->pass->arena, text.len > 0 ? text.ptr : "", text.len);
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
 /* Returns the list with capacity for one more item, doubling it if necessary, or NULL at the
  * limit. */
-static void *grown(const struct daemonset_plan *plan, void *list, size_t count, size_t size)
+static void *grown(const struct daemonset_pass *rec, void *list, size_t count, size_t size)
 {
     bool is_full = count == 0 || (count >= 16 && (count & (count - 1)) == 0);
     if (!is_full) {
         return list;
     }
     size_t cap = count == 0 ? 16 : 2 * count;
-    void *more = cap > COUNT_MAX ? NULL : tt_arena_alloc(plan->pass->arena, cap * size);
+    void *more = cap > COUNT_MAX ? NULL : tt_arena_alloc(rec->pass->arena, cap * size);
     if (more != NULL && count > 0) {
         memcpy(more, list, count * size);
     }
     return more;
 }
 
-static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct daemonset_plan *plan = ctx;
+    struct daemonset_pass *rec = ctx;
     struct tt_str kind, name, uid;
     struct tt_str phase = tt_view_str(pod, "status.phase");
     yyjson_val *labels = tt_json_get(pod->root, "metadata.labels");
     bool owned = tt_view_controller(pod, &kind, &name, &uid);
-    bool matches = tt_label_selector_imatch(plan->selector, labels);
+    bool matches = tt_label_selector_imatch(rec->selector, labels);
     uint64_t wait_ms;
-    if (owned && !tt_str_eq(uid, tt_view_uid(&plan->set))) {
+    if (owned && !tt_str_eq(uid, tt_view_uid(&rec->set))) {
         return TT_OK;
     }
-    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(plan->pass)) {
-        plan->moved = true;
-        return owned ? release_owned(plan->pass, &plan->set, pod, err)
-                     : adopt_orphan(plan->pass, &plan->set, pod, err);
+    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(rec->pass)) {
+        rec->owners_changed = true;
+        return owned ? release_owned(rec->pass, &rec->set, pod, err)
+                     : adopt_orphan(rec->pass, &rec->set, pod, err);
     }
     if (!owned || !matches) {
         return TT_OK;
     }
-    plan->pods = grown(plan, plan->pods, plan->pod_count, sizeof *plan->pods);
-    if (plan->pods == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", plan->pod_count);
+    rec->pods = grown(rec, rec->pods, rec->pod_count, sizeof *rec->pods);
+    if (rec->pods == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", rec->pod_count);
     }
-    plan->pods[plan->pod_count++] = (struct member){
+    rec->pods[rec->pod_count++] = (struct member){
         .item = pod->item,
-        .node = keep(plan, tt_view_str(pod, "spec.nodeName")),
-        .hash = keep(plan, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
-        .is_ending = tt_view_is_deleting(pod),
-        .has_ended = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed"),
+        .node = copy_str(rec, tt_view_str(pod, "spec.nodeName")),
+        .hash = copy_str(rec, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
+        .is_deleting = tt_view_is_deleting(pod),
+        .is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed"),
         .is_ready = tt_view_condition_true(pod, "Ready", NULL),
-        .is_available = pod_is_available(pod, tt_view_i64(&plan->set, "spec.minReadySeconds", 0),
-                                         plan->pass->now_ms, &wait_ms)};
+        .is_available = pod_is_available(pod, tt_view_i64(&rec->set, "spec.minReadySeconds", 0),
+                                         rec->pass->now_ms, &wait_ms)};
     if (wait_ms > 0 &&
-        (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms)) {
-        plan->pass->requeue_after_ms = wait_ms;
+        (rec->pass->requeue_after_ms == 0 || wait_ms < rec->pass->requeue_after_ms)) {
+        rec->pass->requeue_after_ms = wait_ms;
     }
     return TT_OK;
 }
@@ -123,27 +123,27 @@ static int by_node(const void *left, const void *right)
 
 /* ---- nodes ---- */
 
-static const char *const troubles[] = {
+static const char *const tolerated_taints[] = {
     "node.kubernetes.io/not-ready",          "node.kubernetes.io/unreachable",
     "node.kubernetes.io/disk-pressure",      "node.kubernetes.io/memory-pressure",
     "node.kubernetes.io/pid-pressure",       "node.kubernetes.io/unschedulable",
     "node.kubernetes.io/network-unavailable"};
-enum { TROUBLES = sizeof troubles / sizeof troubles[0] };
+enum { TOLERATED_TAINTS = sizeof tolerated_taints / sizeof tolerated_taints[0] };
 
-static bool is_trouble(struct tt_str key)
+static bool is_tolerated(struct tt_str key)
 {
-    for (size_t i = 0; i < TROUBLES; i++) {
-        if (tt_str_eq_c(key, troubles[i])) {
+    for (size_t i = 0; i < TOLERATED_TAINTS; i++) {
+        if (tt_str_eq_c(key, tolerated_taints[i])) {
             return true;
         }
     }
     return false;
 }
 
-static bool is_meant(const struct daemonset_plan *plan, const struct tt_view *node)
+static bool is_eligible(const struct daemonset_pass *rec, const struct tt_view *node)
 {
-    struct tt_str only = tt_view_str(&plan->template, "spec.nodeName");
-    struct affinity affinity = affinity_of(&plan->template);
+    struct tt_str only = tt_view_str(&rec->template, "spec.nodeName");
+    struct affinity affinity = affinity_of(&rec->template);
     yyjson_val *taint;
     size_t i, n;
     uint64_t unused;
@@ -154,25 +154,25 @@ static bool is_meant(const struct daemonset_plan *plan, const struct tt_view *no
     yyjson_arr_foreach(tt_json_get(node->root, "spec.taints"), i, n, taint)
     {
         if (!tt_str_eq_c(tt_json_get_str(taint, "effect"), "PreferNoSchedule") &&
-            !is_trouble(tt_json_get_str(taint, "key")) &&
-            !pod_tolerates(&plan->template, taint, &unused)) {
+            !is_tolerated(tt_json_get_str(taint, "key")) &&
+            !pod_tolerates(&rec->template, taint, &unused)) {
             return false;
         }
     }
     return true;
 }
 
-static int see_node(void *ctx, const struct tt_view *node, struct tt_err *err)
+static int collect_node(void *ctx, const struct tt_view *node, struct tt_err *err)
 {
-    struct daemonset_plan *plan = ctx;
-    if (!is_meant(plan, node)) {
+    struct daemonset_pass *rec = ctx;
+    if (!is_eligible(rec, node)) {
         return TT_OK;
     }
-    plan->nodes = grown(plan, plan->nodes, plan->node_count, sizeof *plan->nodes);
-    if (plan->nodes == NULL) {
-        return TT_FAIL(err, TT_ETOOLARGE, "more than %zu nodes", plan->node_count);
+    rec->nodes = grown(rec, rec->nodes, rec->node_count, sizeof *rec->nodes);
+    if (rec->nodes == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "more than %zu nodes", rec->node_count);
     }
-    plan->nodes[plan->node_count++] = keep(plan, node->ref.name);
+    rec->nodes[rec->node_count++] = copy_str(rec, node->ref.name);
     return TT_OK;
 }
 
@@ -187,9 +187,9 @@ static bool add_tolerations(yyjson_mut_doc *pod)
         list = yyjson_mut_arr(pod);
         ok = tt_json_set(pod, root, "spec.tolerations", list);
     }
-    for (size_t i = 0; ok && i < TROUBLES; i++) {
+    for (size_t i = 0; ok && i < TOLERATED_TAINTS; i++) {
         yyjson_mut_val *one =
-            TT_JSON_BUILD(pod, "{key: %, operator: %, effect: %}", TT_IN(troubles[i]),
+            TT_JSON_BUILD(pod, "{key: %, operator: %, effect: %}", TT_IN(tolerated_taints[i]),
                           TT_IN("Exists"), TT_IN(i < 2 ? "NoExecute" : "NoSchedule"));
         ok = one != NULL && yyjson_mut_arr_append(list, one);
     }
@@ -198,127 +198,127 @@ static bool add_tolerations(yyjson_mut_doc *pod)
 
 /* Clears a rejected create and schedules a retry, so that the pods within the quota are still
  * created. pod_create has recorded the Event. */
-static int keep_refusal(struct daemonset_plan *plan, struct tt_err *err)
+static int retry_later(struct daemonset_pass *rec, struct tt_err *err)
 {
-    plan->is_refused = true;
-    plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
+    rec->is_rejected = true;
+    rec->pass->requeue_after_ms = RETRY_MS;
     tt_err_init(err);
     return TT_OK;
 }
 
-static int create(struct daemonset_plan *plan, struct tt_str node, struct tt_err *err)
+static int create(struct daemonset_pass *rec, struct tt_str node, struct tt_err *err)
 {
-    if (plan->is_refused) {
+    if (rec->is_rejected) {
         return TT_OK;
     }
-    if (plan->created++ == CHANGES_MAX) {
+    if (rec->created++ == CHANGES_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
     }
-    yyjson_mut_doc *pod = pod_of_template(plan->pass, &plan->set, plan->template.root);
+    yyjson_mut_doc *pod = pod_of_template(rec->pass, &rec->set, rec->template.root);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(pod);
-    char *prefix = tt_arena_printf(plan->pass->arena, "%.*s-", TT_STR_ARG(plan->set.ref.name));
+    char *prefix = tt_arena_printf(rec->pass->arena, "%.*s-", TT_STR_ARG(rec->set.ref.name));
     if (root == NULL || prefix == NULL ||
         !tt_json_set_str(pod, root, "metadata.generateName", tt_str_c(prefix)) ||
         !tt_json_set_str(pod, root, "spec.nodeName", node) ||
-        !put_mark(pod, "labels", REVISION_LABEL, plan->revisions.newest.hash) ||
+        !put_metadata_entry(pod, "labels", REVISION_LABEL, rec->revisions.newest.hash) ||
         !add_tolerations(pod)) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
-    int r = pod_create(plan->pass, &plan->set, pod, err);
-    return r == TT_EFORBIDDEN && !plan->pass->ns_is_ending ? keep_refusal(plan, err) : r;
+    int r = pod_create(rec->pass, &rec->set, pod, err);
+    return r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating ? retry_later(rec, err) : r;
 }
 
-static int end(struct daemonset_plan *plan, struct member *pod, struct tt_err *err)
+static int delete_pod(struct daemonset_pass *rec, struct member *pod, struct tt_err *err)
 {
-    if (pod->is_ending) {
+    if (pod->is_deleting) {
         return TT_OK;
     }
-    if (plan->deleted++ == CHANGES_MAX) {
+    if (rec->deleted++ == CHANGES_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
     }
-    pod->is_ending = true;
-    return pod_delete(plan->pass, &plan->set, pod->item, err);
+    pod->is_deleting = true;
+    return pod_delete(rec->pass, &rec->set, pod->item, err);
 }
 
-static bool is_new(const struct daemonset_plan *plan, const struct member *pod)
+static bool is_new(const struct daemonset_pass *rec, const struct member *pod)
 {
-    return tt_str_eq(pod->hash, plan->revisions.newest.hash);
+    return tt_str_eq(pod->hash, rec->revisions.newest.hash);
 }
 
 /* Deletes a finished pod once it is old enough, so that a pod that fails immediately does not cause
  * a hot loop. */
-static int end_ended(struct daemonset_plan *plan, struct member *pod, struct tt_err *err)
+static int delete_finished(struct daemonset_pass *rec, struct member *pod, struct tt_err *err)
 {
     struct tt_view view;
-    uint64_t made_ms = 0;
-    int r = tt_pass_peek(plan->pass, pod->item, &view, err);
+    uint64_t created_ms = 0;
+    int r = tt_pass_peek(rec->pass, pod->item, &view, err);
     if (r != TT_OK) {
         return r;
     }
     (void)tt_time_parse(tt_view_str(&view, "metadata.creationTimestamp"),
-                        &made_ms); /* always present */
-    if (made_ms + ENDED_REST_MS > plan->pass->now_ms) {
-        plan->pass->requeue_after_ms = made_ms + ENDED_REST_MS - plan->pass->now_ms;
+                        &created_ms); /* always present */
+    if (created_ms + REPLACE_DELAY_MS > rec->pass->now_ms) {
+        rec->pass->requeue_after_ms = created_ms + REPLACE_DELAY_MS - rec->pass->now_ms;
         return TT_OK;
     }
-    return end(plan, pod, err);
+    return delete_pod(rec, pod, err);
 }
 
 /* Reports whether a node's second pod may stay: during a surge, it has one old and one new pod. */
-static bool may_stay_too(const struct daemonset_plan *plan, const struct member *first,
+static bool is_surge_pair(const struct daemonset_pass *rec, const struct member *first,
                          const struct member *pod)
 {
-    return plan->surge_max > 0 && is_new(plan, first) != is_new(plan, pod);
+    return rec->surge_max > 0 && is_new(rec, first) != is_new(rec, pod);
 }
 
 /* Reconciles the pods of one eligible node. */
-static int settle_node(struct daemonset_plan *plan, struct tt_str node, struct member *pods,
+static int reconcile_node(struct daemonset_pass *rec, struct tt_str node, struct member *pods,
                        size_t count, struct tt_err *err)
 {
     struct member *one = NULL, *other = NULL; /* the pods to keep */
-    int r = count == 0 ? create(plan, node, err) : TT_OK;
+    int r = count == 0 ? create(rec, node, err) : TT_OK;
     for (size_t i = 0; r == TT_OK && i < count; i++) {
-        if (pods[i].has_ended) {
-            r = end_ended(plan, &pods[i], err);
-        } else if (!pods[i].is_ending && one == NULL) {
+        if (pods[i].is_finished) {
+            r = delete_finished(rec, &pods[i], err);
+        } else if (!pods[i].is_deleting && one == NULL) {
             one = &pods[i];
-        } else if (!pods[i].is_ending && other == NULL && may_stay_too(plan, one, &pods[i])) {
+        } else if (!pods[i].is_deleting && other == NULL && is_surge_pair(rec, one, &pods[i])) {
             other = &pods[i];
         } else {
-            r = end(plan, &pods[i], err);
+            r = delete_pod(rec, &pods[i], err);
         }
     }
-    plan->current += count > 0;
+    rec->current += count > 0;
     if (one != NULL) {
-        plan->ready += one->is_ready;
-        plan->available += one->is_available;
-        plan->updated += is_new(plan, one);
+        rec->ready += one->is_ready;
+        rec->available += one->is_available;
+        rec->updated += is_new(rec, one);
     }
     return r;
 }
 
 /* Merges the pod and node lists, which are both sorted by node, and reconciles each node. */
-static int settle_nodes(struct daemonset_plan *plan, struct tt_err *err)
+static int reconcile_nodes(struct daemonset_pass *rec, struct tt_err *err)
 {
     size_t at = 0;
     size_t next = 0;
     int r = TT_OK;
-    while (r == TT_OK && (at < plan->pod_count || next < plan->node_count)) {
-        int order = at == plan->pod_count      ? 1
-                    : next == plan->node_count ? -1
-                                               : tt_str_cmp(plan->pods[at].node, plan->nodes[next]);
+    while (r == TT_OK && (at < rec->pod_count || next < rec->node_count)) {
+        int order = at == rec->pod_count      ? 1
+                    : next == rec->node_count ? -1
+                                               : tt_str_cmp(rec->pods[at].node, rec->nodes[next]);
         size_t last = at;
-        while (order <= 0 && last < plan->pod_count &&
-               tt_str_eq(plan->pods[last].node, plan->pods[at].node)) {
+        while (order <= 0 && last < rec->pod_count &&
+               tt_str_eq(rec->pods[last].node, rec->pods[at].node)) {
             last++;
         }
         if (order >= 0) {
-            struct tt_str node = plan->nodes[next++];
-            r = settle_node(plan, node, plan->pods + at, last - at, err);
+            struct tt_str node = rec->nodes[next++];
+            r = reconcile_node(rec, node, rec->pods + at, last - at, err);
         } else { /* an ineligible node */
-            plan->misplaced++;
+            rec->misplaced++;
             for (size_t i = at; r == TT_OK && i < last; i++) {
-                r = end(plan, &plan->pods[i], err);
+                r = delete_pod(rec, &rec->pods[i], err);
             }
         }
         at = last;
@@ -326,39 +326,39 @@ static int settle_nodes(struct daemonset_plan *plan, struct tt_err *err)
     return r;
 }
 
-static bool is_rolling(const struct daemonset_plan *plan)
+static bool is_rolling(const struct daemonset_pass *rec)
 {
-    return tt_str_eq_c(tt_view_str(&plan->set, "spec.updateStrategy.type"), "RollingUpdate");
+    return tt_str_eq_c(tt_view_str(&rec->set, "spec.updateStrategy.type"), "RollingUpdate");
 }
 
-static int64_t read_surge(const struct daemonset_plan *plan)
+static int64_t read_surge(const struct daemonset_pass *rec)
 {
-    yyjson_val *limit = tt_json_get(plan->set.root, "spec.updateStrategy.rollingUpdate.maxSurge");
-    return is_rolling(plan) ? share_of(limit, (int64_t)plan->node_count, true, 0) : 0;
+    yyjson_val *limit = tt_json_get(rec->set.root, "spec.updateStrategy.rollingUpdate.maxSurge");
+    return is_rolling(rec) ? int_or_percent(limit, (int64_t)rec->node_count, true, 0) : 0;
 }
 
 /* Deletes the pods of old revisions, unavailable ones first. */
-static int renew(struct daemonset_plan *plan, struct tt_err *err)
+static int rolling_update(struct daemonset_pass *rec, struct tt_err *err)
 {
-    int64_t wanted = (int64_t)plan->node_count;
+    int64_t desired = (int64_t)rec->node_count;
     yyjson_val *limit =
-        tt_json_get(plan->set.root, "spec.updateStrategy.rollingUpdate.maxUnavailable");
-    int64_t missing_max = share_of(limit, wanted, true, 1);
-    int64_t missing = wanted - plan->available;
+        tt_json_get(rec->set.root, "spec.updateStrategy.rollingUpdate.maxUnavailable");
+    int64_t missing_max = int_or_percent(limit, desired, true, 1);
+    int64_t missing = desired - rec->available;
     int r = TT_OK;
-    if (!is_rolling(plan)) {
+    if (!is_rolling(rec)) {
         return TT_OK;
     }
     missing_max = missing_max > 0 ? missing_max : 1; /* 0 would never make progress */
-    for (size_t i = 0; r == TT_OK && i < 2 * plan->pod_count; i++) {
-        struct member *pod = &plan->pods[i % plan->pod_count];
-        bool is_useless = i < plan->pod_count;
-        if (pod->is_ending || pod->has_ended || is_new(plan, pod) ||
-            pod->is_available == is_useless || (!is_useless && missing >= missing_max)) {
+    for (size_t i = 0; r == TT_OK && i < 2 * rec->pod_count; i++) {
+        struct member *pod = &rec->pods[i % rec->pod_count];
+        bool is_unavailable_round = i < rec->pod_count;
+        if (pod->is_deleting || pod->is_finished || is_new(rec, pod) ||
+            pod->is_available == is_unavailable_round || (!is_unavailable_round && missing >= missing_max)) {
             continue;
         }
         missing += pod->is_available;
-        r = end(plan, pod, err);
+        r = delete_pod(rec, pod, err);
     }
     return r;
 }
@@ -372,41 +372,41 @@ struct pair {
 
 /* Returns the pair of the node whose pods start at `at`. A node may reject the new pod because the
  * old one holds its port or resources; counting that failed pod prevents an endless create loop. */
-static struct pair pair_at(const struct daemonset_plan *plan, size_t at)
+static struct pair pair_at(const struct daemonset_pass *rec, size_t at)
 {
     struct pair pair = {.next = at};
-    while (pair.next < plan->pod_count &&
-           tt_str_eq(plan->pods[pair.next].node, plan->pods[at].node)) {
-        struct member *pod = &plan->pods[pair.next++];
-        if (pod->has_ended) {
-            pair.newer = pair.newer == NULL && is_new(plan, pod) ? pod : pair.newer;
-        } else if (!pod->is_ending) {
-            *(is_new(plan, pod) ? &pair.newer : &pair.older) = pod;
+    while (pair.next < rec->pod_count &&
+           tt_str_eq(rec->pods[pair.next].node, rec->pods[at].node)) {
+        struct member *pod = &rec->pods[pair.next++];
+        if (pod->is_finished) {
+            pair.newer = pair.newer == NULL && is_new(rec, pod) ? pod : pair.newer;
+        } else if (!pod->is_deleting) {
+            *(is_new(rec, pod) ? &pair.newer : &pair.older) = pod;
         }
     }
     return pair;
 }
 
 /* Performs a surge update. Replacing an unavailable old pod does not count against maxSurge. */
-static int renew_beside(struct daemonset_plan *plan, struct tt_err *err)
+static int surge_update(struct daemonset_pass *rec, struct tt_err *err)
 {
-    int64_t left = plan->surge_max;
+    int64_t left = rec->surge_max;
     struct pair pair;
     int r = TT_OK;
-    for (size_t at = 0; r == TT_OK && at < plan->pod_count; at = pair.next) {
-        pair = pair_at(plan, at);
-        if (pair.older != NULL && pair.newer != NULL && !pair.newer->has_ended &&
+    for (size_t at = 0; r == TT_OK && at < rec->pod_count; at = pair.next) {
+        pair = pair_at(rec, at);
+        if (pair.older != NULL && pair.newer != NULL && !pair.newer->is_finished &&
             pair.newer->is_available) {
-            r = end(plan, pair.older, err);
+            r = delete_pod(rec, pair.older, err);
         } else {
             left -= pair.older != NULL && pair.newer != NULL;
         }
     }
-    for (size_t at = 0; r == TT_OK && at < plan->pod_count; at = pair.next) {
-        pair = pair_at(plan, at);
+    for (size_t at = 0; r == TT_OK && at < rec->pod_count; at = pair.next) {
+        pair = pair_at(rec, at);
         if (pair.older != NULL && pair.newer == NULL && (left > 0 || !pair.older->is_available)) {
             left -= pair.older->is_available;
-            r = create(plan, pair.older->node, err);
+            r = create(rec, pair.older->node, err);
         }
     }
     return r;
@@ -414,21 +414,21 @@ static int renew_beside(struct daemonset_plan *plan, struct tt_err *err)
 
 /* ---- status ---- */
 
-static int write_status(struct daemonset_plan *plan, struct tt_err *err)
+static int write_status(struct daemonset_pass *rec, struct tt_err *err)
 {
     const struct {
         const char *name;
         int64_t count;
-    } counts[] = {{"desiredNumberScheduled", (int64_t)plan->node_count},
-                  {"currentNumberScheduled", plan->current},
-                  {"numberMisscheduled", plan->misplaced},
-                  {"numberReady", plan->ready},
-                  {"updatedNumberScheduled", plan->updated},
-                  {"numberAvailable", plan->available},
-                  {"numberUnavailable", (int64_t)plan->node_count - plan->available},
-                  {"observedGeneration", tt_view_i64(&plan->set, "metadata.generation", 0)}};
+    } counts[] = {{"desiredNumberScheduled", (int64_t)rec->node_count},
+                  {"currentNumberScheduled", rec->current},
+                  {"numberMisscheduled", rec->misplaced},
+                  {"numberReady", rec->ready},
+                  {"updatedNumberScheduled", rec->updated},
+                  {"numberAvailable", rec->available},
+                  {"numberUnavailable", (int64_t)rec->node_count - rec->available},
+                  {"observedGeneration", tt_view_i64(&rec->set, "metadata.generation", 0)}};
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->set, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->set, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -437,7 +437,7 @@ static int write_status(struct daemonset_plan *plan, struct tt_err *err)
     for (size_t i = 0; ok && i < sizeof counts / sizeof counts[0]; i++) {
         ok = tt_json_put_i64(object.doc, status, tt_str_c(counts[i].name), counts[i].count);
     }
-    return ok ? tt_pass_update_status(plan->pass, &plan->set, &object, err)
+    return ok ? tt_pass_update_status(rec->pass, &rec->set, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
 }
 
@@ -445,58 +445,58 @@ static int write_status(struct daemonset_plan *plan, struct tt_err *err)
 
 static bool has_pods(void *ctx, const struct revision *revision)
 {
-    const struct daemonset_plan *plan = ctx;
-    for (size_t i = 0; i < plan->pod_count; i++) {
-        if (tt_str_eq(plan->pods[i].hash, revision->hash)) {
+    const struct daemonset_pass *rec = ctx;
+    for (size_t i = 0; i < rec->pod_count; i++) {
+        if (tt_str_eq(rec->pods[i].hash, revision->hash)) {
             return true;
         }
     }
     return false;
 }
 
-static int run(const struct tt_controller *self, struct daemonset_plan *plan, struct tt_err *err)
+static int sync_set(const struct tt_controller *self, struct daemonset_pass *rec, struct tt_err *err)
 {
     const struct tt_object_ref nodes = {.resource = TT_STR("nodes")};
-    int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
-    if (r == TT_OK && plan->moved) { /* a pass writes each key only once */
-        r = tt_pass_rely(plan->pass, &plan->set, err);
+    int r = tt_controller_each_owned(self, rec->pass, &rec->set, claim_pod, rec, err);
+    if (r == TT_OK && rec->owners_changed) { /* a pass writes each key only once */
+        r = tt_pass_rely(rec->pass, &rec->set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
     }
     if (r == TT_OK) {
-        r = revisions_settle(plan->pass, &plan->set, has_pods, plan, &plan->revisions, err);
+        r = revisions_reconcile(rec->pass, &rec->set, has_pods, rec, &rec->revisions, err);
     }
     if (r == TT_OK) {
-        r = tt_pass_each(plan->pass, &nodes, see_node, plan, err);
+        r = tt_pass_each(rec->pass, &nodes, collect_node, rec, err);
     }
-    plan->surge_max = read_surge(plan);
-    if (r == TT_OK && plan->pod_count > 0) {
-        qsort(plan->pods, plan->pod_count, sizeof *plan->pods, by_node);
-    }
-    if (r == TT_OK) {
-        r = settle_nodes(plan, err);
+    rec->surge_max = read_surge(rec);
+    if (r == TT_OK && rec->pod_count > 0) {
+        qsort(rec->pods, rec->pod_count, sizeof *rec->pods, by_node);
     }
     if (r == TT_OK) {
-        r = plan->surge_max > 0 ? renew_beside(plan, err) : renew(plan, err);
+        r = reconcile_nodes(rec, err);
+    }
+    if (r == TT_OK) {
+        r = rec->surge_max > 0 ? surge_update(rec, err) : rolling_update(rec, err);
     }
     if (r != TT_OK && r != TT_EBUSY) {
         return r;
     }
-    int status = write_status(plan, err);
+    int status = write_status(rec, err);
     return status != TT_OK ? status : r;
 }
 
 static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
-    struct daemonset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
-    if (plan == NULL) {
+    struct daemonset_pass *rec = tt_arena_alloc(pass->arena, sizeof *rec);
+    if (rec == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "reconcile DaemonSet: memory limit exceeded");
     }
-    *plan = (struct daemonset_plan){.pass = pass, .set = *view};
-    plan->template = (struct tt_view){.root = tt_json_get(plan->set.root, "spec.template")};
-    int r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan->set.root, "spec.selector"),
-                                    &plan->selector, err);
-    return r == TT_OK ? run(self, plan, err) : r;
+    *rec = (struct daemonset_pass){.pass = pass, .set = *view};
+    rec->template = (struct tt_view){.root = tt_json_get(rec->set.root, "spec.template")};
+    int r = tt_label_selector_ifrom(pass->arena, tt_json_get(rec->set.root, "spec.selector"),
+                                    &rec->selector, err);
+    return r == TT_OK ? sync_set(self, rec, err) : r;
 }
 
 /* Hashes the node fields that determine eligibility, so that frequent status updates are

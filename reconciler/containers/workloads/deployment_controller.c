@@ -20,21 +20,21 @@
 
 /* The Deployment's size when the set was last scaled. A different value indicates a scaling
  * event. */
-#define DESIRED_MARK "deployment.kubernetes.io/desired-replicas"
-#define MAX_MARK     "deployment.kubernetes.io/max-replicas"
+#define DESIRED_ANNOTATION "deployment.kubernetes.io/desired-replicas"
+#define MAX_ANNOTATION     "deployment.kubernetes.io/max-replicas"
 
 /* Deployment annotations that are not copied to its sets. */
 static const char *const own_annotations[] = {
     "kubectl.kubernetes.io/last-applied-configuration",
     REVISION_LABEL,
     "deployment.kubernetes.io/revision-history",
-    DESIRED_MARK,
-    MAX_MARK,
+    DESIRED_ANNOTATION,
+    MAX_ANNOTATION,
 };
 
 enum { SETS_MAX = 256, HASH_SIZE = 11 };
 
-struct deployment_plan {
+struct deployment_pass {
     const struct tt_controller *controller;   /* borrowed */
     struct tt_pass *pass;                     /* borrowed; its arena holds this struct */
     struct tt_view deployment;
@@ -43,25 +43,25 @@ struct deployment_plan {
     yyjson_mut_doc *template_doc;  /* the Deployment's template, mutable */
     struct tt_view sets[SETS_MAX]; /* owned sets, oldest first */
     size_t set_count;
-    size_t fresh;                  /* index of the new set; set_count: none */
+    size_t new_index;                  /* index of the new set; set_count: none */
     int64_t revision_max;          /* over all sets */
     struct rollout_limits limits;  /* resolved to pod counts by read_limits */
 };
 
 /* Adopts an orphaned set if it matches the Deployment's selector. */
-static int see_orphan(struct deployment_plan *plan, const struct tt_view *set, struct tt_err *err)
+static int maybe_adopt(struct deployment_pass *rec, const struct tt_view *set, struct tt_err *err)
 {
-    if (tt_pass_is_full(plan->pass) ||
-        !tt_label_selector_imatch(plan->selector, tt_json_get(set->root, "metadata.labels"))) {
+    if (tt_pass_is_full(rec->pass) ||
+        !tt_label_selector_imatch(rec->selector, tt_json_get(set->root, "metadata.labels"))) {
         return TT_OK;
     }
-    plan->adopted = true;
-    return adopt_orphan(plan->pass, &plan->deployment, set, err);
+    rec->adopted = true;
+    return adopt_orphan(rec->pass, &rec->deployment, set, err);
 }
 
-static int see_set(void *ctx, const struct tt_view *set, struct tt_err *err)
+static int claim_set(void *ctx, const struct tt_view *set, struct tt_err *err)
 {
-    struct deployment_plan *plan = ctx;
+    struct deployment_pass *rec = ctx;
     struct tt_str kind;
     struct tt_str name;
     struct tt_str uid;
@@ -69,33 +69,33 @@ static int see_set(void *ctx, const struct tt_view *set, struct tt_err *err)
         return TT_OK;
     }
     if (!tt_view_controller(set, &kind, &name, &uid)) {
-        return see_orphan(plan, set, err);
+        return maybe_adopt(rec, set, err);
     }
-    if (!tt_str_eq(uid, tt_view_uid(&plan->deployment))) {
+    if (!tt_str_eq(uid, tt_view_uid(&rec->deployment))) {
         return TT_OK;
     }
-    if (plan->set_count == SETS_MAX) {
+    if (rec->set_count == SETS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "more than %d ReplicaSets", SETS_MAX);
     }
-    size_t at = plan->set_count++;
-    while (at > 0 && plan->sets[at - 1].item->create_revision > set->item->create_revision) {
-        plan->sets[at] = plan->sets[at - 1];
+    size_t at = rec->set_count++;
+    while (at > 0 && rec->sets[at - 1].item->create_revision > set->item->create_revision) {
+        rec->sets[at] = rec->sets[at - 1];
         at--;
     }
-    return tt_pass_view(plan->pass, set->item, &plan->sets[at], err); /* outlives the peek */
+    return tt_pass_view(rec->pass, set->item, &rec->sets[at], err); /* outlives the peek */
 }
 
-static int find_sets(struct deployment_plan *plan, struct tt_err *err)
+static int find_sets(struct deployment_pass *rec, struct tt_err *err)
 {
-    int r = tt_label_selector_ifrom(plan->pass->arena,
-                                    tt_json_get(plan->deployment.root, "spec.selector"),
-                                    &plan->selector, err);
+    int r = tt_label_selector_ifrom(rec->pass->arena,
+                                    tt_json_get(rec->deployment.root, "spec.selector"),
+                                    &rec->selector, err);
     if (r == TT_OK) {
-        r = tt_controller_each_owned(plan->controller, plan->pass, &plan->deployment, see_set, plan,
+        r = tt_controller_each_owned(rec->controller, rec->pass, &rec->deployment, claim_set, rec,
                                      err);
     }
-    if (r == TT_OK && plan->adopted) {
-        r = tt_pass_rely(plan->pass, &plan->deployment, err);
+    if (r == TT_OK && rec->adopted) {
+        r = tt_pass_rely(rec->pass, &rec->deployment, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "the rollout continues after the adoption commits");
     }
     return r;
@@ -111,11 +111,11 @@ static int64_t revision_of(const struct tt_view *set)
 }
 
 /* Returns a mutable copy of the owner's template without the pod-template-hash label. */
-static int template_of(struct deployment_plan *plan, const struct tt_view *owner,
+static int template_of(struct deployment_pass *rec, const struct tt_view *owner,
                        yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
     int r =
-        tt_json_mutable(plan->pass->arena, tt_json_get(owner->root, "spec.template"), ret_doc, err);
+        tt_json_mutable(rec->pass->arena, tt_json_get(owner->root, "spec.template"), ret_doc, err);
     if (r == TT_OK) {
         yyjson_mut_val *labels =
             tt_json_mut_get(yyjson_mut_doc_get_root(*ret_doc), "metadata.labels");
@@ -124,35 +124,35 @@ static int template_of(struct deployment_plan *plan, const struct tt_view *owner
     return r;
 }
 
-static int find_fresh(struct deployment_plan *plan, struct tt_err *err)
+static int find_new_set(struct deployment_pass *rec, struct tt_err *err)
 {
-    plan->fresh = plan->set_count;
-    int r = template_of(plan, &plan->deployment, &plan->template_doc, err);
-    for (size_t i = 0; r == TT_OK && i < plan->set_count; i++) {
+    rec->new_index = rec->set_count;
+    int r = template_of(rec, &rec->deployment, &rec->template_doc, err);
+    for (size_t i = 0; r == TT_OK && i < rec->set_count; i++) {
         yyjson_mut_doc *doc;
-        r = template_of(plan, &plan->sets[i], &doc, err);
+        r = template_of(rec, &rec->sets[i], &doc, err);
         if (r != TT_OK) {
             break;
         }
-        int64_t revision = revision_of(&plan->sets[i]);
-        plan->revision_max = revision > plan->revision_max ? revision : plan->revision_max;
-        if (plan->fresh == plan->set_count &&
+        int64_t revision = revision_of(&rec->sets[i]);
+        rec->revision_max = revision > rec->revision_max ? revision : rec->revision_max;
+        if (rec->new_index == rec->set_count &&
             tt_json_equal(yyjson_mut_doc_get_root(doc),
-                          yyjson_mut_doc_get_root(plan->template_doc))) {
-            plan->fresh = i;
+                          yyjson_mut_doc_get_root(rec->template_doc))) {
+            rec->new_index = i;
         }
     }
     return r;
 }
 
 /* Computes ten characters from a 64-bit FNV-1a of the template and the collision count. */
-static void template_hash(struct deployment_plan *plan, char out[HASH_SIZE])
+static void template_hash(struct deployment_pass *rec, char out[HASH_SIZE])
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
-    tt_json_mut_write(&text, yyjson_mut_doc_get_root(plan->template_doc));
-    tt_buf_u64(&text, (uint64_t)tt_view_i64(&plan->deployment, "status.collisionCount", 0));
+    tt_json_mut_write(&text, yyjson_mut_doc_get_root(rec->template_doc));
+    tt_buf_u64(&text, (uint64_t)tt_view_i64(&rec->deployment, "status.collisionCount", 0));
     uint64_t hash = tt_fnv1a(TT_FNV_OFFSET_BASIS, text.ptr, text.len);
     for (size_t i = 0; i + 1 < HASH_SIZE; i++) {
         out[i] = alphabet[hash % (sizeof alphabet - 1)];
@@ -162,12 +162,12 @@ static void template_hash(struct deployment_plan *plan, char out[HASH_SIZE])
 }
 
 /* Copies the Deployment's annotations to a set, from which a rollback restores them. */
-static bool copy_annotations(struct deployment_plan *plan, yyjson_mut_doc *doc,
+static bool copy_annotations(struct deployment_pass *rec, yyjson_mut_doc *doc,
                              yyjson_mut_val *target)
 {
     yyjson_val *key;
     yyjson_obj_iter it =
-        yyjson_obj_iter_with(tt_json_get(plan->deployment.root, "metadata.annotations"));
+        yyjson_obj_iter_with(tt_json_get(rec->deployment.root, "metadata.annotations"));
     while ((key = yyjson_obj_iter_next(&it)) != NULL) {
         struct tt_str name = tt_json_str_of(key);
         bool own = false;
@@ -182,7 +182,7 @@ static bool copy_annotations(struct deployment_plan *plan, yyjson_mut_doc *doc,
     return true;
 }
 
-static int64_t mark_of(const struct tt_view *set, const char *name)
+static int64_t int_annotation(const struct tt_view *set, const char *name)
 {
     int64_t number = -1; /* if absent */
     yyjson_val *annotations = tt_json_get(set->root, "metadata.annotations");
@@ -190,44 +190,44 @@ static int64_t mark_of(const struct tt_view *set, const char *name)
     return number;
 }
 
-static bool knows_size(const struct deployment_plan *plan, const struct tt_view *set)
+static bool has_current_size(const struct deployment_pass *rec, const struct tt_view *set)
 {
-    return mark_of(set, DESIRED_MARK) == plan->limits.desired &&
-           mark_of(set, MAX_MARK) == plan->limits.desired + plan->limits.surge_max;
+    return int_annotation(set, DESIRED_ANNOTATION) == rec->limits.desired &&
+           int_annotation(set, MAX_ANNOTATION) == rec->limits.desired + rec->limits.surge_max;
 }
 
-static bool put_size(struct deployment_plan *plan, yyjson_mut_doc *doc, yyjson_mut_val *annotations)
+static bool put_size(struct deployment_pass *rec, yyjson_mut_doc *doc, yyjson_mut_val *annotations)
 {
-    struct tt_arena *arena = plan->pass->arena;
-    int64_t desired = plan->limits.desired;
+    struct tt_arena *arena = rec->pass->arena;
+    int64_t desired = rec->limits.desired;
     const char *size = tt_arena_printf(arena, "%lld", (long long)desired);
-    const char *max = tt_arena_printf(arena, "%lld", (long long)desired + plan->limits.surge_max);
+    const char *max = tt_arena_printf(arena, "%lld", (long long)desired + rec->limits.surge_max);
     return size != NULL && max != NULL && annotations != NULL &&
-           tt_json_put_str(doc, annotations, TT_STR(DESIRED_MARK), tt_str_c(size)) &&
-           tt_json_put_str(doc, annotations, TT_STR(MAX_MARK), tt_str_c(max));
+           tt_json_put_str(doc, annotations, TT_STR(DESIRED_ANNOTATION), tt_str_c(size)) &&
+           tt_json_put_str(doc, annotations, TT_STR(MAX_ANNOTATION), tt_str_c(max));
 }
 
 /* Builds the new set's annotations, including its revision. Returns NULL if the arena is full. */
-static yyjson_mut_val *new_annotations(struct deployment_plan *plan, yyjson_mut_doc *doc,
+static yyjson_mut_val *new_annotations(struct deployment_pass *rec, yyjson_mut_doc *doc,
                                        int64_t revision)
 {
-    char *number = tt_arena_printf(plan->pass->arena, "%lld", (long long)revision);
+    char *number = tt_arena_printf(rec->pass->arena, "%lld", (long long)revision);
     yyjson_mut_val *annotations = yyjson_mut_obj(doc);
-    bool ok = number != NULL && annotations != NULL && copy_annotations(plan, doc, annotations) &&
-              put_size(plan, doc, annotations) &&
+    bool ok = number != NULL && annotations != NULL && copy_annotations(rec, doc, annotations) &&
+              put_size(rec, doc, annotations) &&
               tt_json_put_str(doc, annotations, TT_STR(REVISION_LABEL), tt_str_c(number));
     return ok ? annotations : NULL;
 }
 
 /* Builds the new set, with the hash in its name, selector and template. Returns NULL if the arena
  * is full. */
-static yyjson_mut_val *new_set(struct deployment_plan *plan, yyjson_mut_doc *doc,
+static yyjson_mut_val *new_set(struct deployment_pass *rec, yyjson_mut_doc *doc,
                                struct tt_str hash, int64_t replicas)
 {
-    const struct tt_view *deployment = &plan->deployment;
-    char *name = tt_arena_printf(plan->pass->arena, "%.*s-%.*s", TT_STR_ARG(deployment->ref.name),
+    const struct tt_view *deployment = &rec->deployment;
+    char *name = tt_arena_printf(rec->pass->arena, "%.*s-%.*s", TT_STR_ARG(deployment->ref.name),
                                  TT_STR_ARG(hash));
-    yyjson_mut_val *template = tt_json_copy(doc, yyjson_mut_doc_get_root(plan->template_doc));
+    yyjson_mut_val *template = tt_json_copy(doc, yyjson_mut_doc_get_root(rec->template_doc));
     yyjson_mut_val *selector =
         yyjson_val_mut_copy(doc, tt_json_get(deployment->root, "spec.selector"));
     if (name == NULL || template == NULL || selector == NULL ||
@@ -240,88 +240,88 @@ static yyjson_mut_val *new_set(struct deployment_plan *plan, yyjson_mut_doc *doc
         "{metadata: {name: %, labels: %, annotations: %, ownerReferences: [%]},"
         " spec: {replicas: %, minReadySeconds: %?, selector: %, template: %}}",
         TT_IN(name), TT_IN(tt_json_copy(doc, tt_json_mut_get(template, "metadata.labels"))),
-        TT_IN(new_annotations(plan, doc, plan->revision_max + 1)),
-        TT_IN(owner_reference(doc, deployment, tt_pass_kind(plan->pass, &deployment->ref))),
+        TT_IN(new_annotations(rec, doc, rec->revision_max + 1)),
+        TT_IN(owner_reference(doc, deployment, tt_pass_kind(rec->pass, &deployment->ref))),
         TT_IN(replicas), TT_IN(tt_view_i64(deployment, "spec.minReadySeconds", 0)), TT_IN(selector),
         TT_IN(template));
 }
 
-static void note_scaling(struct deployment_plan *plan, struct tt_str set, int64_t from, int64_t to)
+static void report_scaling(struct deployment_pass *rec, struct tt_str set, int64_t from, int64_t to)
 {
-    tt_pass_event(plan->pass, &plan->deployment, TT_EVENT_NORMAL, "ScalingReplicaSet",
+    tt_pass_event(rec->pass, &rec->deployment, TT_EVENT_NORMAL, "ScalingReplicaSet",
                   "Scaled %s replica set %.*s from %lld to %lld", to < from ? "down" : "up",
                   TT_STR_ARG(set), (long long)from, (long long)to);
 }
 
-static int create_fresh(struct deployment_plan *plan, int64_t replicas, struct tt_err *err)
+static int create_new_set(struct deployment_pass *rec, int64_t replicas, struct tt_err *err)
 {
     char hash[HASH_SIZE];
-    template_hash(plan, hash);
-    yyjson_mut_doc *doc = tt_json_new(plan->pass->arena);
-    yyjson_mut_val *set = doc != NULL ? new_set(plan, doc, tt_str_c(hash), replicas) : NULL;
+    template_hash(rec, hash);
+    yyjson_mut_doc *doc = tt_json_new(rec->pass->arena);
+    yyjson_mut_val *set = doc != NULL ? new_set(rec, doc, tt_str_c(hash), replicas) : NULL;
     if (set == NULL) {
         return TT_TOO_LARGE(err, "the new ReplicaSet");
     }
     yyjson_mut_doc_set_root(doc, set);
     const struct tt_kind *kind =
-        tt_kinds_kind(plan->pass->kinds, TT_STR("apps/v1"), TT_STR("ReplicaSet"));
+        tt_kinds_kind(rec->pass->kinds, TT_STR("apps/v1"), TT_STR("ReplicaSet"));
     TT_ASSERT(kind != NULL);
-    int r = tt_pass_create(plan->pass, kind, plan->deployment.ref.ns, doc, err);
+    int r = tt_pass_create(rec->pass, kind, rec->deployment.ref.ns, doc, err);
     if (r == TT_OK && replicas > 0) {
-        note_scaling(plan, tt_pass_written_name(plan->pass), 0, replicas);
+        report_scaling(rec, tt_pass_written_name(rec->pass), 0, replicas);
     }
     return r;
 }
 
 /* Reports whether another set already has the new set's name. */
-static int name_is_taken(struct deployment_plan *plan, bool *ret_taken, struct tt_err *err)
+static int name_is_taken(struct deployment_pass *rec, bool *ret_taken, struct tt_err *err)
 {
     char hash[HASH_SIZE];
-    template_hash(plan, hash);
+    template_hash(rec, hash);
     char *name =
-        tt_arena_printf(plan->pass->arena, "%.*s-%s", TT_STR_ARG(plan->deployment.ref.name), hash);
+        tt_arena_printf(rec->pass->arena, "%.*s-%s", TT_STR_ARG(rec->deployment.ref.name), hash);
     if (name == NULL) {
         return TT_TOO_LARGE(err, "the new ReplicaSet");
     }
     const struct tt_object_ref ref = {TT_STR("apps"), TT_STR("replicasets"),
-                                      plan->deployment.ref.ns, tt_str_c(name)};
-    struct tt_view there;
-    int r = tt_pass_get(plan->pass, &ref, &there, err);
-    *ret_taken = r == TT_OK && there.item != NULL;
+                                      rec->deployment.ref.ns, tt_str_c(name)};
+    struct tt_view existing;
+    int r = tt_pass_get(rec->pass, &ref, &existing, err);
+    *ret_taken = r == TT_OK && existing.item != NULL;
     return r;
 }
 
 /* Syncs the new set's annotations and minReadySeconds with the Deployment. After a rollback, also
  * gives it the highest revision. */
-static bool follow(struct deployment_plan *plan, const struct tt_view *set,
+static bool sync_new_set(struct deployment_pass *rec, const struct tt_view *set,
                    struct tt_object *object)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
     int64_t revision = revision_of(set);
-    if (revision == 0 || revision < plan->revision_max) {
+    if (revision == 0 || revision < rec->revision_max) {
         char *number =
-            tt_arena_printf(plan->pass->arena, "%lld", (long long)plan->revision_max + 1);
+            tt_arena_printf(rec->pass->arena, "%lld", (long long)rec->revision_max + 1);
         if (number == NULL ||
             !tt_json_put_str(object->doc, annotations, TT_STR(REVISION_LABEL), tt_str_c(number))) {
             return false;
         }
     }
-    int64_t min_ready = tt_view_i64(&plan->deployment, "spec.minReadySeconds", 0);
+    int64_t min_ready = tt_view_i64(&rec->deployment, "spec.minReadySeconds", 0);
     yyjson_mut_val *spec = tt_json_mut_get(object->root, "spec");
-    return copy_annotations(plan, object->doc, annotations) &&
+    return copy_annotations(rec, object->doc, annotations) &&
            (min_ready == tt_view_i64(set, "spec.minReadySeconds", 0) ||
             tt_json_put_i64(object->doc, spec, TT_STR("minReadySeconds"), min_ready));
 }
 
-static int resize(struct deployment_plan *plan, const struct tt_view *set, int64_t replicas,
-                  bool is_fresh, struct tt_err *err)
+static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_t replicas,
+                  bool is_new, struct tt_err *err)
 {
     int64_t replicas_now = tt_view_i64(set, "spec.replicas", 1);
-    if (replicas_now == replicas && !is_fresh && (replicas == 0 || knows_size(plan, set))) {
+    if (replicas_now == replicas && !is_new && (replicas == 0 || has_current_size(rec, set))) {
         return TT_OK;
     }
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, set, &object, err);
+    int r = tt_pass_edit(rec->pass, set, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -331,14 +331,14 @@ static int resize(struct deployment_plan *plan, const struct tt_view *set, int64
         annotations = yyjson_mut_obj(object.doc);
     }
     if (!tt_json_put_i64(object.doc, spec, TT_STR("replicas"), replicas) ||
-        !put_size(plan, object.doc, annotations) ||
+        !put_size(rec, object.doc, annotations) ||
         !tt_json_set(object.doc, object.root, "metadata.annotations", annotations) ||
-        (is_fresh && !follow(plan, set, &object))) {
+        (is_new && !sync_new_set(rec, set, &object))) {
         return TT_FAIL(err, TT_ETOOLARGE, "scale %.*s: memory limit exceeded", TT_STR_ARG(set->ref.name));
     }
-    r = tt_pass_update(plan->pass, set, &object, TT_PART_MAIN, err);
+    r = tt_pass_update(rec->pass, set, &object, TT_PART_MAIN, err);
     if (r == TT_OK && replicas_now != replicas) {
-        note_scaling(plan, set->ref.name, replicas_now, replicas);
+        report_scaling(rec, set->ref.name, replicas_now, replicas);
     }
     return r;
 }
@@ -349,50 +349,50 @@ static struct rollout_set size_of(const struct tt_view *set)
                                 .available = tt_view_i64(set, "status.availableReplicas", 0)};
 }
 
-static int roll(struct deployment_plan *plan, bool may_create, struct tt_err *err)
+static int roll(struct deployment_pass *rec, bool may_create, struct tt_err *err)
 {
     struct rollout_set sizes[SETS_MAX + 1] = {{0, 0, 0}};
     const struct tt_view *views[SETS_MAX + 1] = {NULL};
     size_t count = 1;
-    if (plan->fresh < plan->set_count) {
-        sizes[0] = size_of(&plan->sets[plan->fresh]);
-        views[0] = &plan->sets[plan->fresh];
+    if (rec->new_index < rec->set_count) {
+        sizes[0] = size_of(&rec->sets[rec->new_index]);
+        views[0] = &rec->sets[rec->new_index];
     }
-    for (size_t i = 0; i < plan->set_count; i++) {
-        if (i != plan->fresh) {
-            sizes[count] = size_of(&plan->sets[i]);
-            views[count++] = &plan->sets[i];
+    for (size_t i = 0; i < rec->set_count; i++) {
+        if (i != rec->new_index) {
+            sizes[count] = size_of(&rec->sets[i]);
+            views[count++] = &rec->sets[i];
         }
     }
-    rollout_next(&plan->limits, sizes, count);
-    if (views[0] == NULL && plan->limits.paused && count > 1) {
+    rollout_next(&rec->limits, sizes, count);
+    if (views[0] == NULL && rec->limits.paused && count > 1) {
         sizes[count - 1].next += sizes[0].next; /* paused without a new set: scale the newest old one */
     }
     int r = TT_OK;
     if (views[0] == NULL && may_create) {
-        r = create_fresh(plan, sizes[0].next, err);
+        r = create_new_set(rec, sizes[0].next, err);
     }
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         if (views[i] != NULL) {
-            r = resize(plan, views[i], sizes[i].next, i == 0, err);
+            r = resize(rec, views[i], sizes[i].next, i == 0, err);
         }
     }
     return r;
 }
 
 /* Deletes the empty old sets beyond revisionHistoryLimit, oldest first. */
-static int clean_history(struct deployment_plan *plan, struct tt_err *err)
+static int clean_history(struct deployment_pass *rec, struct tt_err *err)
 {
-    int64_t keep = tt_view_i64(&plan->deployment, "spec.revisionHistoryLimit", 10);
-    int64_t surplus = (int64_t)plan->set_count - (plan->fresh < plan->set_count ? 1 : 0) - keep;
+    int64_t keep = tt_view_i64(&rec->deployment, "spec.revisionHistoryLimit", 10);
+    int64_t surplus = (int64_t)rec->set_count - (rec->new_index < rec->set_count ? 1 : 0) - keep;
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && surplus > 0 && i < plan->set_count; i++) {
-        const struct tt_view *set = &plan->sets[i];
-        if (i == plan->fresh || tt_view_i64(set, "spec.replicas", 1) != 0 ||
+    for (size_t i = 0; r == TT_OK && surplus > 0 && i < rec->set_count; i++) {
+        const struct tt_view *set = &rec->sets[i];
+        if (i == rec->new_index || tt_view_i64(set, "spec.replicas", 1) != 0 ||
             tt_view_i64(set, "status.replicas", 0) != 0) {
             continue;
         }
-        r = tt_pass_delete(plan->pass, set, -1, err);
+        r = tt_pass_delete(rec->pass, set, -1, err);
         surplus--;
     }
     return r;
@@ -406,15 +406,15 @@ struct counts {
     int64_t available; /* pods ready for minReadySeconds */
 };
 
-static struct counts count_pods(const struct deployment_plan *plan)
+static struct counts count_pods(const struct deployment_pass *rec)
 {
     struct counts counts = {0, 0, 0, 0};
-    for (size_t i = 0; i < plan->set_count; i++) {
-        int64_t replicas = tt_view_i64(&plan->sets[i], "status.replicas", 0);
+    for (size_t i = 0; i < rec->set_count; i++) {
+        int64_t replicas = tt_view_i64(&rec->sets[i], "status.replicas", 0);
         counts.replicas += replicas;
-        counts.updated += i == plan->fresh ? replicas : 0;
-        counts.ready += tt_view_i64(&plan->sets[i], "status.readyReplicas", 0);
-        counts.available += tt_view_i64(&plan->sets[i], "status.availableReplicas", 0);
+        counts.updated += i == rec->new_index ? replicas : 0;
+        counts.ready += tt_view_i64(&rec->sets[i], "status.readyReplicas", 0);
+        counts.available += tt_view_i64(&rec->sets[i], "status.availableReplicas", 0);
     }
     return counts;
 }
@@ -431,9 +431,9 @@ static bool put_count(struct tt_object *object, yyjson_mut_val *status, const ch
 
 /* Reports whether the progress deadline has passed. The message contains the replica counts, so an
  * unchanged message means no progress since lastUpdateTime. */
-static bool is_late(struct deployment_plan *plan, struct tt_str message)
+static bool is_deadline_exceeded(struct deployment_pass *rec, struct tt_str message)
 {
-    yyjson_val *condition = tt_view_condition(&plan->deployment, "Progressing");
+    yyjson_val *condition = tt_view_condition(&rec->deployment, "Progressing");
     struct tt_str reason = tt_json_str_of(yyjson_obj_get(condition, "reason"));
     if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(condition, "message")), message)) {
         return false;
@@ -445,20 +445,20 @@ static bool is_late(struct deployment_plan *plan, struct tt_str message)
     if (!tt_time_parse(tt_json_str_of(yyjson_obj_get(condition, "lastUpdateTime")), &since)) {
         return false;
     }
-    int64_t deadline_s = tt_view_i64(&plan->deployment, "spec.progressDeadlineSeconds", 600);
+    int64_t deadline_s = tt_view_i64(&rec->deployment, "spec.progressDeadlineSeconds", 600);
     uint64_t due = since + (uint64_t)deadline_s * 1000u;
-    if (due > plan->pass->now_ms) {
-        plan->pass->requeue_after_ms = due - plan->pass->now_ms;
+    if (due > rec->pass->now_ms) {
+        rec->pass->requeue_after_ms = due - rec->pass->now_ms;
         return false;
     }
     return true;
 }
 
-static bool put_conditions(struct deployment_plan *plan, struct tt_object *object,
+static bool put_conditions(struct deployment_pass *rec, struct tt_object *object,
                            const struct counts *counts)
 {
-    int64_t desired = plan->limits.desired;
-    bool enough = counts->available >= desired - plan->limits.unavailable_max;
+    int64_t desired = rec->limits.desired;
+    bool enough = counts->available >= desired - rec->limits.unavailable_max;
     const struct tt_condition available = {
         .type = "Available",
         .status = enough ? "True" : "False",
@@ -467,22 +467,22 @@ static bool put_conditions(struct deployment_plan *plan, struct tt_object *objec
                           : TT_STR("Deployment does not have minimum availability.")};
     bool complete =
         counts->updated == desired && counts->replicas == desired && counts->available >= desired;
-    char *text = tt_arena_printf(plan->pass->arena,
+    char *text = tt_arena_printf(rec->pass->arena,
                                  "%lld of %lld replicas are updated, %lld of %lld are available.",
                                  (long long)counts->updated, (long long)desired,
                                  (long long)counts->available, (long long)counts->replicas);
     if (text == NULL) {
         return false;
     }
-    bool late = !complete && !plan->limits.paused && is_late(plan, tt_str_c(text));
+    bool late = !complete && !rec->limits.paused && is_deadline_exceeded(rec, tt_str_c(text));
     const struct tt_condition progressing = {.type = "Progressing",
                                              .status = late ? "False" : "True",
                                              .reason = complete ? "NewReplicaSetAvailable"
                                                        : late   ? "ProgressDeadlineExceeded"
                                                                 : "ReplicaSetUpdated",
                                              .message = tt_str_c(text)};
-    return tt_object_set_condition(object, &available, plan->pass->now_ms, true) &&
-           tt_object_set_condition(object, &progressing, plan->pass->now_ms, true);
+    return tt_object_set_condition(object, &available, rec->pass->now_ms, true) &&
+           tt_object_set_condition(object, &progressing, rec->pass->now_ms, true);
 }
 
 /* Removes a condition that is present only while it is true. */
@@ -499,13 +499,13 @@ static void drop_condition(struct tt_object *object, const char *type)
 }
 
 /* Copies a set's ReplicaFailure condition, preferring the new set's, or removes the condition. */
-static bool put_failure(struct deployment_plan *plan, struct tt_object *object)
+static bool put_failure(struct deployment_pass *rec, struct tt_object *object)
 {
     static const char type[] = "ReplicaFailure";
     const struct tt_view *failed = NULL;
-    for (size_t i = 0; i < plan->set_count; i++) {
-        bool has_failed = tt_view_condition_true(&plan->sets[i], type, NULL);
-        failed = has_failed && (failed == NULL || i == plan->fresh) ? &plan->sets[i] : failed;
+    for (size_t i = 0; i < rec->set_count; i++) {
+        bool has_failed = tt_view_condition_true(&rec->sets[i], type, NULL);
+        failed = has_failed && (failed == NULL || i == rec->new_index) ? &rec->sets[i] : failed;
     }
     if (failed == NULL) {
         drop_condition(object, type);
@@ -516,15 +516,15 @@ static bool put_failure(struct deployment_plan *plan, struct tt_object *object)
         .status = "True",
         .reason = "FailedCreate",
         .message = tt_json_get_str(tt_view_condition(failed, type), "message")};
-    return tt_object_set_condition(object, &failure, plan->pass->now_ms, true);
+    return tt_object_set_condition(object, &failure, rec->pass->now_ms, true);
 }
 
-static bool put_counts(struct deployment_plan *plan, struct tt_object *object,
+static bool put_counts(struct deployment_pass *rec, struct tt_object *object,
                        const struct counts *counts, bool collided)
 {
     yyjson_mut_val *status = tt_json_mut_get(object->root, "status");
-    int64_t missing = plan->limits.desired - counts->available;
-    int64_t collisions = tt_view_i64(&plan->deployment, "status.collisionCount", 0);
+    int64_t missing = rec->limits.desired - counts->available;
+    int64_t collisions = tt_view_i64(&rec->deployment, "status.collisionCount", 0);
     return put_count(object, status, "replicas", counts->replicas) &&
            put_count(object, status, "updatedReplicas", counts->updated) &&
            put_count(object, status, "readyReplicas", counts->ready) &&
@@ -535,19 +535,19 @@ static bool put_counts(struct deployment_plan *plan, struct tt_object *object,
 
 /* Sets the Deployment's revision annotation to that of the new set. *ret_changed reports whether it
  * changed. */
-static int put_revision(struct deployment_plan *plan, struct tt_object *object, bool *ret_changed,
+static int put_revision(struct deployment_pass *rec, struct tt_object *object, bool *ret_changed,
                         struct tt_err *err)
 {
     *ret_changed = false;
-    if (plan->fresh == plan->set_count) {
+    if (rec->new_index == rec->set_count) {
         return TT_OK;
     }
-    int64_t revision = revision_of(&plan->sets[plan->fresh]);
-    if (revision == 0 || revision == revision_of(&plan->deployment)) {
+    int64_t revision = revision_of(&rec->sets[rec->new_index]);
+    if (revision == 0 || revision == revision_of(&rec->deployment)) {
         return TT_OK; /* 0: the set gets its revision in this pass */
     }
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
-    char *number = tt_arena_printf(plan->pass->arena, "%lld", (long long)revision);
+    char *number = tt_arena_printf(rec->pass->arena, "%lld", (long long)revision);
     if (annotations == NULL) {
         annotations = yyjson_mut_obj(object->doc);
         if (!tt_json_set(object->doc, object->root, "metadata.annotations", annotations)) {
@@ -562,67 +562,67 @@ static int put_revision(struct deployment_plan *plan, struct tt_object *object, 
     return TT_OK;
 }
 
-static int write_status(struct deployment_plan *plan, bool collided, struct tt_err *err)
+static int write_status(struct deployment_pass *rec, bool collided, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->deployment, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->deployment, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    struct counts counts = count_pods(plan);
+    struct counts counts = count_pods(rec);
     yyjson_mut_val *generation =
-        yyjson_mut_sint(object.doc, tt_view_i64(&plan->deployment, "metadata.generation", 0));
+        yyjson_mut_sint(object.doc, tt_view_i64(&rec->deployment, "metadata.generation", 0));
     if (generation == NULL ||
         !tt_json_set(object.doc, object.root, "status.observedGeneration", generation) ||
-        !put_counts(plan, &object, &counts, collided) || !put_conditions(plan, &object, &counts) ||
-        !put_failure(plan, &object)) {
+        !put_counts(rec, &object, &counts, collided) || !put_conditions(rec, &object, &counts) ||
+        !put_failure(rec, &object)) {
         return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
     }
     bool is_new_revision = false;
-    r = put_revision(plan, &object, &is_new_revision, err);
+    r = put_revision(rec, &object, &is_new_revision, err);
     if (r != TT_OK) {
         return r;
     }
-    return is_new_revision ? tt_pass_replace(plan->pass, &plan->deployment, &object, err)
-                           : tt_pass_update_status(plan->pass, &plan->deployment, &object, err);
+    return is_new_revision ? tt_pass_replace(rec->pass, &rec->deployment, &object, err)
+                           : tt_pass_update_status(rec->pass, &rec->deployment, &object, err);
 }
 
 /* Returns an int-or-string field as text, such as "2" or "25%". The default is "25%". */
-static const char *int_or_string(struct deployment_plan *plan, const char *dotted)
+static const char *int_or_string(struct deployment_pass *rec, const char *dotted)
 {
-    yyjson_val *value = tt_json_get(plan->deployment.root, dotted);
+    yyjson_val *value = tt_json_get(rec->deployment.root, dotted);
     int64_t number;
     struct tt_str text = tt_json_str_of(value);
     const char *copy = NULL;
     if (text.len > 0) {
-        copy = tt_arena_strndup(plan->pass->arena, text.ptr, text.len);
+        copy = tt_arena_strndup(rec->pass->arena, text.ptr, text.len);
     } else if (tt_json_to_i64(value, &number)) {
-        copy = tt_arena_printf(plan->pass->arena, "%lld", (long long)number);
+        copy = tt_arena_printf(rec->pass->arena, "%lld", (long long)number);
     }
     return copy != NULL ? copy : "25%";
 }
 
-static int read_limits(struct deployment_plan *plan, struct tt_err *err)
+static int read_limits(struct deployment_pass *rec, struct tt_err *err)
 {
-    const struct tt_view *deployment = &plan->deployment;
-    plan->limits.desired = tt_view_i64(deployment, "spec.replicas", 1);
-    plan->limits.paused = yyjson_is_true(tt_json_get(deployment->root, "spec.paused"));
-    plan->limits.recreate =
+    const struct tt_view *deployment = &rec->deployment;
+    rec->limits.desired = tt_view_i64(deployment, "spec.replicas", 1);
+    rec->limits.paused = yyjson_is_true(tt_json_get(deployment->root, "spec.paused"));
+    rec->limits.recreate =
         tt_str_eq(tt_view_str(deployment, "spec.strategy.type"), TT_STR("Recreate"));
-    for (size_t i = 0; i < plan->set_count; i++) {
-        plan->limits.old_pods +=
-            i == plan->fresh ? 0 : tt_view_i64(&plan->sets[i], "status.replicas", 0);
+    for (size_t i = 0; i < rec->set_count; i++) {
+        rec->limits.old_pods +=
+            i == rec->new_index ? 0 : tt_view_i64(&rec->sets[i], "status.replicas", 0);
     }
-    if (!rollout_resolve(int_or_string(plan, "spec.strategy.rollingUpdate.maxSurge"),
-                         int_or_string(plan, "spec.strategy.rollingUpdate.maxUnavailable"),
-                         &plan->limits)) {
+    if (!rollout_resolve(int_or_string(rec, "spec.strategy.rollingUpdate.maxSurge"),
+                         int_or_string(rec, "spec.strategy.rollingUpdate.maxUnavailable"),
+                         &rec->limits)) {
         return TT_FAIL(err, TT_EINVALID, "spec.strategy.rollingUpdate: not a number or percentage");
     }
-    for (size_t i = 0; i < plan->set_count; i++) {
-        int64_t knows = mark_of(&plan->sets[i], DESIRED_MARK);
-        if (tt_view_i64(&plan->sets[i], "spec.replicas", 1) > 0 && knows >= 0 &&
-            knows != plan->limits.desired) {
-            plan->limits.max_before = mark_of(&plan->sets[i], MAX_MARK);
+    for (size_t i = 0; i < rec->set_count; i++) {
+        int64_t recorded = int_annotation(&rec->sets[i], DESIRED_ANNOTATION);
+        if (tt_view_i64(&rec->sets[i], "spec.replicas", 1) > 0 && recorded >= 0 &&
+            recorded != rec->limits.desired) {
+            rec->limits.max_before = int_annotation(&rec->sets[i], MAX_ANNOTATION);
         }
     }
     return TT_OK;
@@ -630,40 +630,40 @@ static int read_limits(struct deployment_plan *plan, struct tt_err *err)
 
 /* Relies on the Deployment when the pass is cut short, so that the partial writes commit only
  * against its current state. */
-static int rely_on_own(struct deployment_plan *plan, int r, struct tt_err *err)
+static int rely_on_own(struct deployment_pass *rec, int r, struct tt_err *err)
 {
-    int relied = r == TT_EBUSY ? tt_pass_rely(plan->pass, &plan->deployment, err) : TT_OK;
+    int relied = r == TT_EBUSY ? tt_pass_rely(rec->pass, &rec->deployment, err) : TT_OK;
     return relied != TT_OK ? relied : r;
 }
 
 static int reconcile_deployment(struct tt_controller *self, struct tt_pass *pass,
                                 const struct tt_view *view, struct tt_err *err)
 {
-    struct deployment_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
-    TT_ASSERT(plan != NULL); /* fits in an empty arena */
-    memset(plan, 0, sizeof *plan);
-    plan->pass = pass;
-    plan->controller = self;
-    plan->deployment = *view;
-    int r = find_sets(plan, err);
+    struct deployment_pass *rec = tt_arena_alloc(pass->arena, sizeof *rec);
+    TT_ASSERT(rec != NULL); /* fits in an empty arena */
+    memset(rec, 0, sizeof *rec);
+    rec->pass = pass;
+    rec->controller = self;
+    rec->deployment = *view;
+    int r = find_sets(rec, err);
     if (r == TT_OK) {
-        r = find_fresh(plan, err);
+        r = find_new_set(rec, err);
     }
     if (r == TT_OK) {
-        r = read_limits(plan, err);
+        r = read_limits(rec, err);
     }
     bool collided = false;
-    bool missing = r == TT_OK && plan->fresh == plan->set_count && !plan->limits.paused;
+    bool missing = r == TT_OK && rec->new_index == rec->set_count && !rec->limits.paused;
     if (missing) {
-        r = name_is_taken(plan, &collided, err);
+        r = name_is_taken(rec, &collided, err);
     }
     if (r == TT_OK) {
-        r = roll(plan, missing && !collided, err);
+        r = roll(rec, missing && !collided, err);
     }
-    if (r == TT_OK && plan->fresh < plan->set_count) {
-        r = clean_history(plan, err);
+    if (r == TT_OK && rec->new_index < rec->set_count) {
+        r = clean_history(rec, err);
     }
-    return rely_on_own(plan, r != TT_OK ? r : write_status(plan, collided, err), err);
+    return rely_on_own(rec, r != TT_OK ? r : write_status(rec, collided, err), err);
 }
 
 static const struct tt_controller declaration = {

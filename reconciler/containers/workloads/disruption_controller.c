@@ -9,27 +9,27 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 
-enum { OWNERS_MAX = 64, GATHER_MS = 50, LEAVING_MS = 120000 };
+enum { OWNERS_MAX = 64, BATCH_DELAY_MS = 50, DISRUPTED_TTL_MS = 120000 };
 
-struct budget_plan {
+struct budget_pass {
     struct tt_pass *pass;                     /* borrowed */
     struct tt_view budget;
     const struct tt_label_selector *selector;
     struct tt_str owners[OWNERS_MAX]; /* uids of controllers already counted; in the arena */
     size_t owner_count;
-    int64_t pods, wanted, healthy;    /* existing, expected and healthy pods */
+    int64_t pods, replicas, healthy;    /* existing, expected and healthy pods */
     yyjson_mut_doc *doc;              /* holds `disrupted` */
-    yyjson_mut_val *leaving;          /* the new status.disruptedPods */
+    yyjson_mut_val *disrupted;          /* the new status.disruptedPods */
 };
 
-static struct tt_str keep(const struct budget_plan *plan, struct tt_str text)
+static struct tt_str copy_str(const struct budget_pass *rec, struct tt_str text)
 {
-    const char *copy = tt_arena_strndup(plan->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    const char *copy = tt_arena_strndup(rec->pass->arena, text.len > 0 ? text.ptr : "", text.len);
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
 /* Adds the replicas of the pod's controller, once per controller. A pod without one counts as 1. */
-static int count_wanted(struct budget_plan *plan, const struct tt_view *pod, struct tt_err *err)
+static int count_expected(struct budget_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
     static const struct {
         const char *kind;
@@ -41,76 +41,76 @@ static int count_wanted(struct budget_plan *plan, const struct tt_view *pod, str
     struct tt_view owner = {.item = NULL};
     int r = TT_OK;
     if (tt_view_controller(pod, &kind, &name, &uid)) {
-        for (size_t i = 0; i < plan->owner_count; i++) {
-            if (tt_str_eq(plan->owners[i], uid)) {
+        for (size_t i = 0; i < rec->owner_count; i++) {
+            if (tt_str_eq(rec->owners[i], uid)) {
                 return TT_OK;
             }
         }
         for (size_t i = 0; r == TT_OK && i < sizeof kinds / sizeof kinds[0]; i++) {
             const struct tt_object_ref ref = {kinds[i].group, kinds[i].resource, pod->ref.ns, name};
-            r = tt_str_eq_c(kind, kinds[i].kind) ? tt_pass_get(plan->pass, &ref, &owner, err) : r;
+            r = tt_str_eq_c(kind, kinds[i].kind) ? tt_pass_get(rec->pass, &ref, &owner, err) : r;
         }
     }
-    if (owner.item != NULL && plan->owner_count < OWNERS_MAX) {
-        plan->owners[plan->owner_count++] = keep(plan, uid);
-        plan->wanted += tt_view_i64(&owner, "spec.replicas", 1);
+    if (owner.item != NULL && rec->owner_count < OWNERS_MAX) {
+        rec->owners[rec->owner_count++] = copy_str(rec, uid);
+        rec->replicas += tt_view_i64(&owner, "spec.replicas", 1);
     } else {
-        plan->wanted++;
+        rec->replicas++;
     }
     return r;
 }
 
 /* Reports whether the pod was evicted recently, and if so keeps its entry. */
-static bool is_leaving(struct budget_plan *plan, const struct tt_view *pod)
+static bool is_disrupted(struct budget_pass *rec, const struct tt_view *pod)
 {
-    yyjson_val *entries = tt_json_get(plan->budget.root, "status.disruptedPods");
+    yyjson_val *entries = tt_json_get(rec->budget.root, "status.disruptedPods");
     struct tt_str since =
         tt_json_str_of(yyjson_obj_getn(entries, pod->ref.name.ptr, pod->ref.name.len));
     uint64_t at_ms;
     if (!tt_time_parse(since, &at_ms) || tt_view_is_deleting(pod) ||
-        at_ms + LEAVING_MS <= plan->pass->now_ms) {
+        at_ms + DISRUPTED_TTL_MS <= rec->pass->now_ms) {
         return false;
     }
-    plan->pass->requeue_after_ms = at_ms + LEAVING_MS - plan->pass->now_ms;
+    rec->pass->requeue_after_ms = at_ms + DISRUPTED_TTL_MS - rec->pass->now_ms;
     /* If the arena is full, the entry is lost and the pod counts as healthy again. */
-    return tt_json_put_str(plan->doc, plan->leaving, pod->ref.name, since);
+    return tt_json_put_str(rec->doc, rec->disrupted, pod->ref.name, since);
 }
 
-static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+static int count_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct budget_plan *plan = ctx;
+    struct budget_pass *rec = ctx;
     struct tt_str phase = tt_view_str(pod, "status.phase");
-    if (!tt_label_selector_imatch(plan->selector, tt_json_get(pod->root, "metadata.labels")) ||
+    if (!tt_label_selector_imatch(rec->selector, tt_json_get(pod->root, "metadata.labels")) ||
         tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
         return TT_OK;
     }
-    bool leaves = is_leaving(plan, pod);
-    plan->pods++;
-    plan->healthy +=
-        !leaves && !tt_view_is_deleting(pod) && tt_view_condition_true(pod, "Ready", NULL);
-    return count_wanted(plan, pod, err);
+    bool is_evicted = is_disrupted(rec, pod);
+    rec->pods++;
+    rec->healthy +=
+        !is_evicted && !tt_view_is_deleting(pod) && tt_view_condition_true(pod, "Ready", NULL);
+    return count_expected(rec, pod, err);
 }
 
 /* Returns desiredHealthy, and expectedPods in *ret_expected. */
-static int64_t desired_of(const struct budget_plan *plan, int64_t *ret_expected)
+static int64_t desired_of(const struct budget_pass *rec, int64_t *ret_expected)
 {
-    yyjson_val *least = tt_json_get(plan->budget.root, "spec.minAvailable");
-    yyjson_val *most = tt_json_get(plan->budget.root, "spec.maxUnavailable");
+    yyjson_val *least = tt_json_get(rec->budget.root, "spec.minAvailable");
+    yyjson_val *most = tt_json_get(rec->budget.root, "spec.maxUnavailable");
     bool is_count = least != NULL && !yyjson_is_str(least);
-    int64_t expected = is_count ? plan->pods : plan->wanted;
-    int64_t desired = most != NULL ? expected - share_of(most, expected, true, 0)
-                                   : share_of(least, expected, true, 0);
+    int64_t expected = is_count ? rec->pods : rec->replicas;
+    int64_t desired = most != NULL ? expected - int_or_percent(most, expected, true, 0)
+                                   : int_or_percent(least, expected, true, 0);
     *ret_expected = expected;
     return desired > 0 ? desired : 0;
 }
 
-static int write_status(struct budget_plan *plan, struct tt_err *err)
+static int write_status(struct budget_pass *rec, struct tt_err *err)
 {
     int64_t expected;
-    int64_t desired = desired_of(plan, &expected);
-    int64_t allowed = expected > 0 && plan->healthy > desired ? plan->healthy - desired : 0;
+    int64_t desired = desired_of(rec, &expected);
+    int64_t allowed = expected > 0 && rec->healthy > desired ? rec->healthy - desired : 0;
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->budget, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->budget, &object, err);
     if (r != TT_OK) {
         return r;
     }
@@ -119,40 +119,40 @@ static int write_status(struct budget_plan *plan, struct tt_err *err)
                                            .reason =
                                                allowed > 0 ? "SufficientPods" : "InsufficientPods",
                                            .message = TT_STR("")};
-    yyjson_mut_val *leaving = yyjson_mut_obj_size(plan->leaving) > 0 ? plan->leaving : NULL;
+    yyjson_mut_val *disrupted = yyjson_mut_obj_size(rec->disrupted) > 0 ? rec->disrupted : NULL;
     yyjson_mut_val *status = TT_JSON_BUILD(
         object.doc,
         "{observedGeneration: %, disruptionsAllowed: %, currentHealthy: %, desiredHealthy: %,"
         " expectedPods: %, conditions: %?}",
-        TT_IN(tt_view_i64(&plan->budget, "metadata.generation", 0)), TT_IN(allowed),
-        TT_IN(plan->healthy), TT_IN(desired), TT_IN(expected),
-        TT_IN(tt_json_get(plan->budget.root, "status.conditions")));
+        TT_IN(tt_view_i64(&rec->budget, "metadata.generation", 0)), TT_IN(allowed),
+        TT_IN(rec->healthy), TT_IN(desired), TT_IN(expected),
+        TT_IN(tt_json_get(rec->budget.root, "status.conditions")));
     if (status == NULL ||
-        (leaving != NULL && !tt_json_put(object.doc, status, TT_STR("disruptedPods"),
-                                         tt_json_copy(object.doc, leaving))) ||
+        (disrupted != NULL && !tt_json_put(object.doc, status, TT_STR("disruptedPods"),
+                                         tt_json_copy(object.doc, disrupted))) ||
         !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
-        !tt_object_set_condition(&object, &condition, plan->pass->now_ms, false)) {
+        !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false)) {
         return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
     }
-    return tt_pass_update_status(plan->pass, &plan->budget, &object, err);
+    return tt_pass_update_status(rec->pass, &rec->budget, &object, err);
 }
 
 static int reconcile_budget(struct tt_controller *self, struct tt_pass *pass,
                             const struct tt_view *view, struct tt_err *err)
 {
-    struct budget_plan plan = {.pass = pass, .budget = *view, .doc = tt_json_new(pass->arena)};
+    struct budget_pass rec = {.pass = pass, .budget = *view, .doc = tt_json_new(pass->arena)};
     (void)self; /* the controller has no state */
-    plan.leaving = plan.doc != NULL ? yyjson_mut_obj(plan.doc) : NULL;
-    if (plan.leaving == NULL) {
+    rec.disrupted = rec.doc != NULL ? yyjson_mut_obj(rec.doc) : NULL;
+    if (rec.disrupted == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "reconcile PodDisruptionBudget: memory limit exceeded");
     }
     const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = view->ref.ns};
-    int r = tt_label_selector_ifrom(pass->arena, tt_json_get(plan.budget.root, "spec.selector"),
-                                    &plan.selector, err);
+    int r = tt_label_selector_ifrom(pass->arena, tt_json_get(rec.budget.root, "spec.selector"),
+                                    &rec.selector, err);
     if (r == TT_OK) {
-        r = tt_pass_each(pass, &pods, see_pod, &plan, err);
+        r = tt_pass_each(pass, &pods, count_pod, &rec, err);
     }
-    return r == TT_OK ? write_status(&plan, err) : r;
+    return r == TT_OK ? write_status(&rec, err) : r;
 }
 
 static const struct tt_controller declaration = {
@@ -161,18 +161,18 @@ static const struct tt_controller declaration = {
     .resource = {.group = "policy",
                  .plural = "poddisruptionbudgets",
                  .predicate = tt_predicate_exists},
-    .watches = {{.plural = "pods", .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE, .delay_ms = GATHER_MS},
+    .watches = {{.plural = "pods", .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE, .delay_ms = BATCH_DELAY_MS},
                 {.plural = "replicationcontrollers",
                  .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
-                 .delay_ms = GATHER_MS},
+                 .delay_ms = BATCH_DELAY_MS},
                 {.group = "apps",
                  .plural = "replicasets",
                  .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
-                 .delay_ms = GATHER_MS},
+                 .delay_ms = BATCH_DELAY_MS},
                 {.group = "apps",
                  .plural = "statefulsets",
                  .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,
-                 .delay_ms = GATHER_MS}},
+                 .delay_ms = BATCH_DELAY_MS}},
     .reconcile_object = reconcile_budget,
 };
 

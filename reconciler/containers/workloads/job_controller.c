@@ -23,10 +23,10 @@ enum {
     COUNT_SIZE_MAX = 256 << 10, /* approximate bytes of those; the status must fit too */
     PODS_MAX = 1 << 17,
     FAILURES_MAX = 8, /* more do not lengthen the backoff */
-    REFUSED_AGAIN_MS = 5000
+    RETRY_MS = 5000
 };
 
-struct job_plan {
+struct job_pass {
     struct tt_pass *pass;                     /* borrowed */
     struct tt_view job;
     yyjson_val *spec;
@@ -35,116 +35,116 @@ struct job_plan {
     int64_t completions;                      /* -1: one success suffices once all pods finish */
     const struct tt_item **active;            /* pending and running pods; in the arena */
     size_t active_count, active_cap;
-    size_t ending, ready;                     /* terminating and ready pods */
+    size_t terminating, ready;                     /* terminating and ready pods */
     size_t counted;                           /* pods counted in this pass */
     size_t surplus;                           /* pods deleted because their index is out of range */
     int64_t succeeded, failed, restarts;      /* finished pods, and restarts of active ones */
-    struct indexes done, lost, busy;          /* succeeded, failed and active indexes */
+    struct indexes done, failed_indexes, busy;          /* succeeded, failed and active indexes */
     uint32_t *tries;                          /* failures per index; in the arena */
     uint64_t failures[FAILURES_MAX];          /* finish times of the latest failed pods */
     uint64_t success_ms;                      /* finish time of the latest succeeded pod */
-    bool moved;        /* pods were adopted or released: continue after the commit */
+    bool owners_changed;        /* pods were adopted or released: continue after the commit */
     bool has_more;     /* uncounted pods remain: continue after the commit */
-    const char *end;   /* "Complete" or "Failed"; NULL: still running */
-    const char *why;   /* of the outcome */
-    const char *words;
+    const char *outcome;   /* "Complete" or "Failed"; NULL: still running */
+    const char *reason;   /* of the outcome */
+    const char *message;
 };
 
 /* ---- pods ---- */
 
-static struct tt_str mark_of(const struct tt_view *pod, const char *name)
+static struct tt_str annotation_of(const struct tt_view *pod, const char *name)
 {
     return tt_json_str_of(yyjson_obj_get(tt_json_get(pod->root, "metadata.annotations"), name));
 }
 
-static int mark(struct job_plan *plan, const struct tt_view *pod, struct tt_err *err)
+static int mark_counted(struct job_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, pod, &object, err);
-    if (r == TT_OK && !put_mark(object.doc, "annotations", COUNTED, TT_STR("true"))) {
+    int r = tt_pass_edit(rec->pass, pod, &object, err);
+    if (r == TT_OK && !put_metadata_entry(object.doc, "annotations", COUNTED, TT_STR("true"))) {
         r = TT_FAIL(err, TT_ETOOLARGE, "annotate pod: memory limit exceeded");
     }
-    plan->counted++;
-    return r == TT_OK ? tt_pass_update(plan->pass, pod, &object, TT_PART_MAIN, err) : r;
+    rec->counted++;
+    return r == TT_OK ? tt_pass_update(rec->pass, pod, &object, TT_PART_MAIN, err) : r;
 }
 
-static void end(struct job_plan *plan, const char *how, const char *why, const char *words)
+static void set_outcome(struct job_pass *rec, const char *outcome, const char *reason, const char *message)
 {
-    if (plan->end == NULL) { /* the first outcome wins */
-        plan->end = how;
-        plan->why = why;
-        plan->words = words;
+    if (rec->outcome == NULL) { /* the first outcome wins */
+        rec->outcome = outcome;
+        rec->reason = reason;
+        rec->message = message;
     }
 }
 
 /* Records and returns the number of failures of the pod's index, including this one. Returns 0 if
  * the pod has no valid index. */
-static uint32_t note_try(struct job_plan *plan, const struct tt_view *pod)
+static uint32_t record_failure(struct job_pass *rec, const struct tt_view *pod)
 {
     uint64_t index;
     uint64_t before = 0;
-    if (!tt_str_to_u64(mark_of(pod, INDEX), &index) || index >= plan->done.size) {
+    if (!tt_str_to_u64(annotation_of(pod, INDEX), &index) || index >= rec->done.size) {
         return 0;
     }
-    (void)tt_str_to_u64(mark_of(pod, TRIES), &before); /* absent on the first attempt */
+    (void)tt_str_to_u64(annotation_of(pod, TRIES), &before); /* absent on the first attempt */
     uint32_t tries = (uint32_t)(before < INT32_MAX ? before : INT32_MAX) + 1;
-    plan->tries[index] = tries > plan->tries[index] ? tries : plan->tries[index];
+    rec->tries[index] = tries > rec->tries[index] ? tries : rec->tries[index];
     return tries;
 }
 
-static int count_ended(struct job_plan *plan, const struct tt_view *pod, bool is_good,
+static int count_finished(struct job_pass *rec, const struct tt_view *pod, bool has_succeeded,
                        struct tt_err *err)
 {
     uint64_t index = UINT64_MAX;
-    int64_t tries_max = tt_json_get_i64(plan->spec, "backoffLimitPerIndex", INT64_MAX);
-    enum job_verdict verdict = is_good ? JOB_COUNT : job_judge(plan->spec, pod);
-    (void)tt_str_to_u64(mark_of(pod, INDEX), &index); /* absent unless the Job is indexed */
-    plan->failed += !is_good && verdict != JOB_IGNORE;
-    if (is_good) {
-        indexes_add(&plan->done, index);
-        plan->succeeded = plan->is_indexed ? (int64_t)plan->done.count : plan->succeeded + 1;
+    int64_t tries_max = tt_json_get_i64(rec->spec, "backoffLimitPerIndex", INT64_MAX);
+    enum job_failure_action verdict = has_succeeded ? JOB_COUNT : job_match_failure_policy(rec->spec, pod);
+    (void)tt_str_to_u64(annotation_of(pod, INDEX), &index); /* absent unless the Job is indexed */
+    rec->failed += !has_succeeded && verdict != JOB_IGNORE;
+    if (has_succeeded) {
+        indexes_add(&rec->done, index);
+        rec->succeeded = rec->is_indexed ? (int64_t)rec->done.count : rec->succeeded + 1;
     } else if (verdict == JOB_FAIL_INDEX ||
-               (verdict == JOB_COUNT && note_try(plan, pod) > tries_max)) {
-        indexes_add(&plan->lost, index);
+               (verdict == JOB_COUNT && record_failure(rec, pod) > tries_max)) {
+        indexes_add(&rec->failed_indexes, index);
     } else if (verdict == JOB_FAIL) {
-        end(plan, "Failed", "PodFailurePolicy", "A pod failure matched a FailJob rule of the pod failure policy");
+        set_outcome(rec, "Failed", "PodFailurePolicy", "A pod failure matched a FailJob rule of the pod failure policy");
     }
-    return mark(plan, pod, err);
+    return mark_counted(rec, pod, err);
 }
 
 /* Records a failure time, keeping the latest FAILURES_MAX. */
-static void remember_failure(struct job_plan *plan, uint64_t at)
+static void remember_failure(struct job_pass *rec, uint64_t at)
 {
     size_t oldest = 0;
     for (size_t i = 1; i < FAILURES_MAX; i++) {
-        oldest = plan->failures[i] < plan->failures[oldest] ? i : oldest;
+        oldest = rec->failures[i] < rec->failures[oldest] ? i : oldest;
     }
-    plan->failures[oldest] = at > plan->failures[oldest] ? at : plan->failures[oldest];
+    rec->failures[oldest] = at > rec->failures[oldest] ? at : rec->failures[oldest];
 }
 
-static int see_ended(struct job_plan *plan, const struct tt_view *pod, struct tt_err *err)
+static int visit_finished(struct job_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
-    bool is_good = tt_str_eq_c(tt_view_str(pod, "status.phase"), "Succeeded");
+    bool has_succeeded = tt_str_eq_c(tt_view_str(pod, "status.phase"), "Succeeded");
     uint64_t at = job_pod_ended_ms(pod);
-    if (is_good) {
-        plan->success_ms = at > plan->success_ms ? at : plan->success_ms;
+    if (has_succeeded) {
+        rec->success_ms = at > rec->success_ms ? at : rec->success_ms;
     } else {
-        remember_failure(plan, at);
-        (void)note_try(plan, pod); /* for the replacement pod */
+        remember_failure(rec, at);
+        (void)record_failure(rec, pod); /* for the replacement pod */
     }
-    if (mark_of(pod, COUNTED).len > 0) {
+    if (annotation_of(pod, COUNTED).len > 0) {
         return TT_OK;
     }
-    if (plan->counted == COUNT_MAX || plan->pass->write_size > COUNT_SIZE_MAX) {
-        plan->has_more = true;
+    if (rec->counted == COUNT_MAX || rec->pass->write_size > COUNT_SIZE_MAX) {
+        rec->has_more = true;
         return TT_OK;
     }
-    return count_ended(plan, pod, is_good, err);
+    return count_finished(rec, pod, has_succeeded, err);
 }
 
 /* Counts container restarts for restartPolicy OnFailure. With Never, only sidecars restart, which
  * is not a Job failure. */
-static void count_restarts(struct job_plan *plan, const struct tt_view *pod)
+static void count_restarts(struct job_pass *rec, const struct tt_view *pod)
 {
     static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses"};
     yyjson_val *container;
@@ -154,135 +154,135 @@ static void count_restarts(struct job_plan *plan, const struct tt_view *pod)
     for (size_t k = 0; may_restart && k < 2; k++) {
         yyjson_arr_foreach(tt_json_get(pod->root, lists[k]), i, n, container)
         {
-            plan->restarts += tt_json_get_i64(container, "restartCount", 0);
+            rec->restarts += tt_json_get_i64(container, "restartCount", 0);
         }
     }
 }
 
-static int see_running(struct job_plan *plan, const struct tt_view *pod, struct tt_err *err)
+static int visit_active(struct job_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
     uint64_t index;
-    if (tt_str_to_u64(mark_of(pod, INDEX), &index)) {
-        indexes_add(&plan->busy, index);
+    if (tt_str_to_u64(annotation_of(pod, INDEX), &index)) {
+        indexes_add(&rec->busy, index);
     }
-    count_restarts(plan, pod);
-    plan->ready += tt_view_condition_true(pod, "Ready", NULL);
-    if (plan->active_count == plan->active_cap) {
-        size_t cap = plan->active_cap == 0 ? 32 : 2 * plan->active_cap;
+    count_restarts(rec, pod);
+    rec->ready += tt_view_condition_true(pod, "Ready", NULL);
+    if (rec->active_count == rec->active_cap) {
+        size_t cap = rec->active_cap == 0 ? 32 : 2 * rec->active_cap;
         const struct tt_item **more =
-            cap > PODS_MAX ? NULL : tt_arena_alloc(plan->pass->arena, cap * sizeof *more);
+            cap > PODS_MAX ? NULL : tt_arena_alloc(rec->pass->arena, cap * sizeof *more);
         if (more == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", plan->active_count);
+            return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", rec->active_count);
         }
-        if (plan->active_count > 0) {
-            memcpy(more, plan->active, plan->active_count * sizeof *more);
+        if (rec->active_count > 0) {
+            memcpy(more, rec->active, rec->active_count * sizeof *more);
         }
-        plan->active = more;
-        plan->active_cap = cap;
+        rec->active = more;
+        rec->active_cap = cap;
     }
-    plan->active[plan->active_count++] = pod->item;
+    rec->active[rec->active_count++] = pod->item;
     return TT_OK;
 }
 
 /* Reports whether the pod's index is out of range after the Job was scaled down. */
-static bool is_surplus(const struct job_plan *plan, const struct tt_view *pod)
+static bool is_surplus(const struct job_pass *rec, const struct tt_view *pod)
 {
     uint64_t index;
-    return plan->is_indexed && plan->surplus < CHANGES_MAX && !tt_pass_is_full(plan->pass) &&
-           tt_str_to_u64(mark_of(pod, INDEX), &index) && index >= plan->done.size;
+    return rec->is_indexed && rec->surplus < CHANGES_MAX && !tt_pass_is_full(rec->pass) &&
+           tt_str_to_u64(annotation_of(pod, INDEX), &index) && index >= rec->done.size;
 }
 
-static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct job_plan *plan = ctx;
+    struct job_pass *rec = ctx;
     struct tt_str kind, name, uid;
     struct tt_str phase = tt_view_str(pod, "status.phase");
     bool owned = tt_view_controller(pod, &kind, &name, &uid);
-    bool has_ended = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    bool is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
     bool matches =
-        tt_label_selector_imatch(plan->selector, tt_json_get(pod->root, "metadata.labels"));
-    if (owned && !tt_str_eq(uid, tt_view_uid(&plan->job))) {
+        tt_label_selector_imatch(rec->selector, tt_json_get(pod->root, "metadata.labels"));
+    if (owned && !tt_str_eq(uid, tt_view_uid(&rec->job))) {
         return TT_OK;
     }
-    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(plan->pass)) {
-        plan->moved = true;
-        return owned ? release_owned(plan->pass, &plan->job, pod, err)
-                     : adopt_orphan(plan->pass, &plan->job, pod, err);
+    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(rec->pass)) {
+        rec->owners_changed = true;
+        return owned ? release_owned(rec->pass, &rec->job, pod, err)
+                     : adopt_orphan(rec->pass, &rec->job, pod, err);
     }
     if (!matches || !owned) {
         return TT_OK;
     }
-    if (has_ended) {
-        return see_ended(plan, pod, err);
+    if (is_finished) {
+        return visit_finished(rec, pod, err);
     }
     if (tt_view_is_deleting(pod)) {
         uint64_t index;
-        bool has_place = tt_str_eq_c(tt_json_get_str(plan->spec, "podReplacementPolicy"), "Failed");
-        if (has_place && tt_str_to_u64(mark_of(pod, INDEX), &index)) {
-            indexes_add(&plan->busy, index);
+        bool keeps_index = tt_str_eq_c(tt_json_get_str(rec->spec, "podReplacementPolicy"), "Failed");
+        if (keeps_index && tt_str_to_u64(annotation_of(pod, INDEX), &index)) {
+            indexes_add(&rec->busy, index);
         }
-        plan->ending++;
+        rec->terminating++;
         return TT_OK;
     }
-    if (is_surplus(plan, pod)) {
-        plan->surplus++;
-        plan->ending++;
-        return pod_delete(plan->pass, &plan->job, pod->item, err);
+    if (is_surplus(rec, pod)) {
+        rec->surplus++;
+        rec->terminating++;
+        return pod_delete(rec->pass, &rec->job, pod->item, err);
     }
-    return see_running(plan, pod, err);
+    return visit_active(rec, pod, err);
 }
 
 /* ---- outcome ---- */
 
-static void look_at_failures(struct job_plan *plan)
+static void check_failure(struct job_pass *rec)
 {
-    int64_t most = tt_json_get_i64(plan->spec, "backoffLimit", 6);
-    int64_t most_indexes = tt_json_get_i64(plan->spec, "maxFailedIndexes", INT64_MAX);
-    int64_t limit_ms = tt_json_get_i64(plan->spec, "activeDeadlineSeconds", 0) * 1000;
+    int64_t most = tt_json_get_i64(rec->spec, "backoffLimit", 6);
+    int64_t most_indexes = tt_json_get_i64(rec->spec, "maxFailedIndexes", INT64_MAX);
+    int64_t limit_ms = tt_json_get_i64(rec->spec, "activeDeadlineSeconds", 0) * 1000;
     uint64_t start_ms = 0;
-    if (plan->failed > most ||
-        (plan->restarts > 0 && (most == 0 || plan->failed + plan->restarts >= most))) {
-        end(plan, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit");
+    if (rec->failed > most ||
+        (rec->restarts > 0 && (most == 0 || rec->failed + rec->restarts >= most))) {
+        set_outcome(rec, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit");
     }
-    if ((int64_t)plan->lost.count > most_indexes) {
-        end(plan, "Failed", "MaxFailedIndexesExceeded",
+    if ((int64_t)rec->failed_indexes.count > most_indexes) {
+        set_outcome(rec, "Failed", "MaxFailedIndexesExceeded",
             "Job has exceeded the specified maximal number of failed indexes");
     }
-    if (limit_ms <= 0 || !tt_time_parse(tt_view_str(&plan->job, "status.startTime"), &start_ms)) {
+    if (limit_ms <= 0 || !tt_time_parse(tt_view_str(&rec->job, "status.startTime"), &start_ms)) {
         return;
     }
     uint64_t due_ms = start_ms + (uint64_t)limit_ms;
-    if (due_ms <= plan->pass->now_ms) {
-        end(plan, "Failed", "DeadlineExceeded", "Job was active longer than specified deadline");
+    if (due_ms <= rec->pass->now_ms) {
+        set_outcome(rec, "Failed", "DeadlineExceeded", "Job was active longer than specified deadline");
     } else {
-        plan->pass->requeue_after_ms = due_ms - plan->pass->now_ms;
+        rec->pass->requeue_after_ms = due_ms - rec->pass->now_ms;
     }
 }
 
-static void look_at_successes(struct job_plan *plan)
+static void check_success(struct job_pass *rec)
 {
-    bool is_over = plan->active_count == 0 && plan->ending == 0;
-    if (plan->is_indexed && job_has_succeeded(plan->spec, &plan->done, plan->pass->arena)) {
-        end(plan, "Complete", "SuccessPolicy", "Matched rules of the success policy");
-    } else if (plan->completions < 0 ? plan->succeeded > 0 && is_over
-                                     : plan->succeeded >= plan->completions) {
-        end(plan, "Complete", "CompletionsReached", "Reached expected number of succeeded pods");
-    } else if (plan->is_indexed && plan->lost.count > 0 &&
-               (int64_t)(plan->done.count + plan->lost.count) >= plan->completions) {
-        end(plan, "Failed", "FailedIndexes", "Job has failed indexes");
+    bool is_idle = rec->active_count == 0 && rec->terminating == 0;
+    if (rec->is_indexed && job_has_succeeded(rec->spec, &rec->done, rec->pass->arena)) {
+        set_outcome(rec, "Complete", "SuccessPolicy", "Matched rules of the success policy");
+    } else if (rec->completions < 0 ? rec->succeeded > 0 && is_idle
+                                     : rec->succeeded >= rec->completions) {
+        set_outcome(rec, "Complete", "CompletionsReached", "Reached expected number of succeeded pods");
+    } else if (rec->is_indexed && rec->failed_indexes.count > 0 &&
+               (int64_t)(rec->done.count + rec->failed_indexes.count) >= rec->completions) {
+        set_outcome(rec, "Failed", "FailedIndexes", "Job has failed indexes");
     }
 }
 
 /* Restores an outcome that an earlier pass decided. */
-static void recall(struct job_plan *plan)
+static void restore_outcome(struct job_pass *rec)
 {
     static const char *const targets[][2] = {{"FailureTarget", "Failed"},
                                              {"SuccessCriteriaMet", "Complete"}};
     for (size_t i = 0; i < 2; i++) {
-        yyjson_val *condition = tt_view_condition(&plan->job, targets[i][0]);
-        if (tt_view_condition_true(&plan->job, targets[i][0], NULL)) {
+        yyjson_val *condition = tt_view_condition(&rec->job, targets[i][0]);
+        if (tt_view_condition_true(&rec->job, targets[i][0], NULL)) {
             /* Stored strings are NUL-terminated. */
-            end(plan, targets[i][1], yyjson_get_str(yyjson_obj_get(condition, "reason")),
+            set_outcome(rec, targets[i][1], yyjson_get_str(yyjson_obj_get(condition, "reason")),
                 yyjson_get_str(yyjson_obj_get(condition, "message")));
         }
     }
@@ -291,49 +291,49 @@ static void recall(struct job_plan *plan)
 /* ---- scaling ---- */
 
 /* Returns the number of pods that should be active. */
-static int64_t wanted_pods(const struct job_plan *plan)
+static int64_t desired_pods(const struct job_pass *rec)
 {
-    int64_t at_a_time = tt_json_get_i64(plan->spec, "parallelism", 1);
-    int64_t left = plan->completions - plan->succeeded - (int64_t)plan->lost.count;
-    if (plan->completions < 0) {
-        return plan->succeeded > 0 ? (int64_t)plan->active_count : at_a_time; /* let them finish */
+    int64_t parallelism = tt_json_get_i64(rec->spec, "parallelism", 1);
+    int64_t left = rec->completions - rec->succeeded - (int64_t)rec->failed_indexes.count;
+    if (rec->completions < 0) {
+        return rec->succeeded > 0 ? (int64_t)rec->active_count : parallelism; /* let them finish */
     }
-    return left < at_a_time ? left : at_a_time;
+    return left < parallelism ? left : parallelism;
 }
 
 /* Reports whether the Job is backing off after failures, and if so requeues it. */
-static bool has_to_wait(struct job_plan *plan)
+static bool is_backing_off(struct job_pass *rec)
 {
     size_t failures = 0;
     uint64_t newest = 0;
     for (size_t i = 0; i < FAILURES_MAX; i++) {
-        failures += plan->failures[i] > plan->success_ms;
-        newest = plan->failures[i] > newest ? plan->failures[i] : newest;
+        failures += rec->failures[i] > rec->success_ms;
+        newest = rec->failures[i] > newest ? rec->failures[i] : newest;
     }
     uint64_t due_ms = newest + job_backoff_ms(failures);
-    if (failures == 0 || due_ms <= plan->pass->now_ms) {
+    if (failures == 0 || due_ms <= rec->pass->now_ms) {
         return false;
     }
-    uint64_t wait_ms = due_ms - plan->pass->now_ms;
-    if (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms) {
-        plan->pass->requeue_after_ms = wait_ms;
+    uint64_t wait_ms = due_ms - rec->pass->now_ms;
+    if (rec->pass->requeue_after_ms == 0 || wait_ms < rec->pass->requeue_after_ms) {
+        rec->pass->requeue_after_ms = wait_ms;
     }
     return true;
 }
 
 /* Sets the completion index in the pod's annotations, labels, hostname and environment. */
-static bool number_pod(struct job_plan *plan, yyjson_mut_doc *doc, size_t index)
+static bool set_pod_index(struct job_pass *rec, yyjson_mut_doc *doc, size_t index)
 {
     static const char *const lists[] = {"spec.initContainers", "spec.containers"};
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
-    char *number = tt_arena_printf(plan->pass->arena, "%zu", index);
-    char *tries = tt_arena_printf(plan->pass->arena, "%u", plan->tries[index]);
+    char *number = tt_arena_printf(rec->pass->arena, "%zu", index);
+    char *tries = tt_arena_printf(rec->pass->arena, "%u", rec->tries[index]);
     char *host =
-        tt_arena_printf(plan->pass->arena, "%.*s-%zu", TT_STR_ARG(plan->job.ref.name), index);
+        tt_arena_printf(rec->pass->arena, "%.*s-%zu", TT_STR_ARG(rec->job.ref.name), index);
     bool ok = number != NULL && host != NULL && tries != NULL &&
-              put_mark(doc, "annotations", TRIES, tt_str_c(tries)) &&
-              put_mark(doc, "annotations", INDEX, tt_str_c(number)) &&
-              put_mark(doc, "labels", INDEX, tt_str_c(number)) &&
+              put_metadata_entry(doc, "annotations", TRIES, tt_str_c(tries)) &&
+              put_metadata_entry(doc, "annotations", INDEX, tt_str_c(number)) &&
+              put_metadata_entry(doc, "labels", INDEX, tt_str_c(number)) &&
               tt_json_set_str(doc, root, "spec.hostname", tt_str_c(host));
     for (size_t k = 0; ok && k < 2; k++) {
         yyjson_mut_val *container;
@@ -355,44 +355,44 @@ static bool number_pod(struct job_plan *plan, yyjson_mut_doc *doc, size_t index)
     return ok;
 }
 
-static int create_pod(struct job_plan *plan, struct tt_err *err)
+static int create_pod(struct job_pass *rec, struct tt_err *err)
 {
     yyjson_mut_doc *pod =
-        pod_of_template(plan->pass, &plan->job, tt_json_get(plan->spec, "template"));
-    char *prefix = tt_arena_printf(plan->pass->arena, "%.*s-", TT_STR_ARG(plan->job.ref.name));
+        pod_of_template(rec->pass, &rec->job, tt_json_get(rec->spec, "template"));
+    char *prefix = tt_arena_printf(rec->pass->arena, "%.*s-", TT_STR_ARG(rec->job.ref.name));
     size_t index = 0;
-    while (plan->is_indexed &&
-           (indexes_has(&plan->done, index) || indexes_has(&plan->lost, index) ||
-            indexes_has(&plan->busy, index))) {
+    while (rec->is_indexed &&
+           (indexes_has(&rec->done, index) || indexes_has(&rec->failed_indexes, index) ||
+            indexes_has(&rec->busy, index))) {
         index++;
     }
-    if (plan->is_indexed) {
-        indexes_add(&plan->busy, index);
+    if (rec->is_indexed) {
+        indexes_add(&rec->busy, index);
         prefix =
-            tt_arena_printf(plan->pass->arena, "%.*s-%zu-", TT_STR_ARG(plan->job.ref.name), index);
+            tt_arena_printf(rec->pass->arena, "%.*s-%zu-", TT_STR_ARG(rec->job.ref.name), index);
     }
     if (pod == NULL || prefix == NULL ||
         !tt_json_set_str(pod, yyjson_mut_doc_get_root(pod), "metadata.generateName",
                          tt_str_c(prefix)) ||
-        (plan->is_indexed && !number_pod(plan, pod, index))) {
+        (rec->is_indexed && !set_pod_index(rec, pod, index))) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
-    return pod_create(plan->pass, &plan->job, pod, err);
+    return pod_create(rec->pass, &rec->job, pod, err);
 }
 
-static int create_pods(struct job_plan *plan, int64_t count, struct tt_err *err)
+static int create_pods(struct job_pass *rec, int64_t count, struct tt_err *err)
 {
     int r = TT_OK;
-    if (count <= 0 || has_to_wait(plan)) {
+    if (count <= 0 || is_backing_off(rec)) {
         return TT_OK;
     }
     for (int64_t i = 0; r == TT_OK && i < count; i++) {
-        r = i < CHANGES_MAX ? create_pod(plan, err)
+        r = i < CHANGES_MAX ? create_pod(rec, err)
                             : TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
-        plan->active_count += r == TT_OK;
+        rec->active_count += r == TT_OK;
     }
-    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* pod_create has recorded an Event */
-        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
+    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) { /* pod_create has recorded an Event */
+        rec->pass->requeue_after_ms = RETRY_MS;
         tt_err_init(err);
         return TT_OK;
     }
@@ -400,76 +400,76 @@ static int create_pods(struct job_plan *plan, int64_t count, struct tt_err *err)
 }
 
 /* Deletes active pods until `left` remain. */
-static int delete_pods(struct job_plan *plan, size_t left, struct tt_err *err)
+static int delete_pods(struct job_pass *rec, size_t left, struct tt_err *err)
 {
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && plan->active_count > left; i++) {
+    for (size_t i = 0; r == TT_OK && rec->active_count > left; i++) {
         if (i == CHANGES_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
-        r = pod_delete(plan->pass, &plan->job, plan->active[--plan->active_count], err);
-        plan->ending++;
+        r = pod_delete(rec->pass, &rec->job, rec->active[--rec->active_count], err);
+        rec->terminating++;
     }
     return r;
 }
 
-static int scale(struct job_plan *plan, struct tt_err *err)
+static int scale(struct job_pass *rec, struct tt_err *err)
 {
-    int64_t wanted = wanted_pods(plan);
-    int64_t there = (int64_t)plan->active_count;
-    if (there > wanted) {
-        return delete_pods(plan, (size_t)wanted, err);
+    int64_t desired = desired_pods(rec);
+    int64_t current = (int64_t)rec->active_count;
+    if (current > desired) {
+        return delete_pods(rec, (size_t)desired, err);
     }
-    if (tt_str_eq_c(tt_json_get_str(plan->spec, "podReplacementPolicy"), "Failed")) {
-        there += (int64_t)plan->ending; /* replace pods only when fully terminated */
+    if (tt_str_eq_c(tt_json_get_str(rec->spec, "podReplacementPolicy"), "Failed")) {
+        current += (int64_t)rec->terminating; /* replace pods only when fully terminated */
     }
-    return create_pods(plan, wanted - there, err);
+    return create_pods(rec, desired - current, err);
 }
 
 /* ---- status ---- */
 
-static bool set_condition(struct job_plan *plan, struct tt_object *object, const char *type,
+static bool set_condition(struct job_pass *rec, struct tt_object *object, const char *type,
                           const char *status, const char *reason, const char *message)
 {
     const struct tt_condition condition = {
         .type = type, .status = status, .reason = reason, .message = tt_str_c(message)};
-    return tt_pass_set_condition(plan->pass, &plan->job, object, &condition);
+    return tt_pass_set_condition(rec->pass, &rec->job, object, &condition);
 }
 
-static bool put_now(struct job_plan *plan, struct tt_object *object, const char *path)
+static bool put_now(struct job_pass *rec, struct tt_object *object, const char *path)
 {
     char now[TT_TIME_TEXT_SIZE];
     return tt_json_set_str(object->doc, object->root, path,
-                           tt_str(now, tt_time_format(plan->pass->now_ms, now)));
+                           tt_str(now, tt_time_format(rec->pass->now_ms, now)));
 }
 
-static bool set_end(struct job_plan *plan, struct tt_object *object)
+static bool put_outcome(struct job_pass *rec, struct tt_object *object)
 {
-    bool is_good = plan->end != NULL && strcmp(plan->end, "Complete") == 0;
-    if (plan->end == NULL) {
+    bool has_succeeded = rec->outcome != NULL && strcmp(rec->outcome, "Complete") == 0;
+    if (rec->outcome == NULL) {
         return true;
     }
-    const char *target = is_good ? "SuccessCriteriaMet" : "FailureTarget";
-    bool is_over = plan->active_count == 0 && plan->ending == 0;
-    return set_condition(plan, object, target, "True", plan->why, plan->words) &&
-           (!is_over || set_condition(plan, object, plan->end, "True", plan->why, plan->words)) &&
-           (!is_over || !is_good || put_now(plan, object, "status.completionTime"));
+    const char *target = has_succeeded ? "SuccessCriteriaMet" : "FailureTarget";
+    bool is_idle = rec->active_count == 0 && rec->terminating == 0;
+    return set_condition(rec, object, target, "True", rec->reason, rec->message) &&
+           (!is_idle || set_condition(rec, object, rec->outcome, "True", rec->reason, rec->message)) &&
+           (!is_idle || !has_succeeded || put_now(rec, object, "status.completionTime"));
 }
 
 /* Updates the Suspended condition and status.startTime, which restarts on resume. */
-static bool set_start(struct job_plan *plan, struct tt_object *object)
+static bool set_start(struct job_pass *rec, struct tt_object *object)
 {
-    bool rested = tt_view_condition_true(&plan->job, "Suspended", NULL);
-    if (yyjson_is_true(yyjson_obj_get(plan->spec, "suspend"))) {
+    bool was_suspended = tt_view_condition_true(&rec->job, "Suspended", NULL);
+    if (yyjson_is_true(yyjson_obj_get(rec->spec, "suspend"))) {
         (void)tt_json_remove_path(object->root, "status.startTime"); /* may be absent */
-        return rested ||
-               set_condition(plan, object, "Suspended", "True", "JobSuspended", "Job suspended");
+        return was_suspended ||
+               set_condition(rec, object, "Suspended", "True", "JobSuspended", "Job suspended");
     }
-    if (rested && !set_condition(plan, object, "Suspended", "False", "JobResumed", "Job resumed")) {
+    if (was_suspended && !set_condition(rec, object, "Suspended", "False", "JobResumed", "Job resumed")) {
         return false;
     }
-    return (!rested && tt_view_str(&plan->job, "status.startTime").len > 0) ||
-           put_now(plan, object, "status.startTime");
+    return (!was_suspended && tt_view_str(&rec->job, "status.startTime").len > 0) ||
+           put_now(rec, object, "status.startTime");
 }
 
 static bool put_count(struct tt_object *object, const char *name, int64_t count, bool with_zero)
@@ -495,25 +495,25 @@ static bool put_indexes(struct tt_object *object, const char *name, const struct
     return tt_json_put_str(object->doc, status, tt_str_c(name), tt_buf_view(&text));
 }
 
-static int write_status(struct job_plan *plan, struct tt_err *err)
+static int write_status(struct job_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->job, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->job, &object, err);
     if (r != TT_OK) {
         return r;
     }
     bool ok =
         (yyjson_mut_obj_get(object.root, "status") != NULL ||
          tt_json_put(object.doc, object.root, TT_STR("status"), yyjson_mut_obj(object.doc))) &&
-        put_count(&object, "active", (int64_t)plan->active_count, false) &&
-        put_count(&object, "succeeded", plan->succeeded, false) &&
-        put_count(&object, "failed", plan->failed, false) &&
-        put_count(&object, "ready", (int64_t)plan->ready, true) &&
-        put_count(&object, "terminating", (int64_t)plan->ending, true) &&
-        put_indexes(&object, "completedIndexes", &plan->done) &&
-        put_indexes(&object, "failedIndexes", &plan->lost) && set_start(plan, &object) &&
-        set_end(plan, &object);
-    return ok ? tt_pass_update_status(plan->pass, &plan->job, &object, err)
+        put_count(&object, "active", (int64_t)rec->active_count, false) &&
+        put_count(&object, "succeeded", rec->succeeded, false) &&
+        put_count(&object, "failed", rec->failed, false) &&
+        put_count(&object, "ready", (int64_t)rec->ready, true) &&
+        put_count(&object, "terminating", (int64_t)rec->terminating, true) &&
+        put_indexes(&object, "completedIndexes", &rec->done) &&
+        put_indexes(&object, "failedIndexes", &rec->failed_indexes) && set_start(rec, &object) &&
+        put_outcome(rec, &object);
+    return ok ? tt_pass_update_status(rec->pass, &rec->job, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "write job status: memory limit exceeded");
 }
 
@@ -521,86 +521,86 @@ static int write_status(struct job_plan *plan, struct tt_err *err)
 
 /* Deletes a finished Job after spec.ttlSecondsAfterFinished. The garbage collector deletes its
  * pods. */
-static int end_of_life(struct job_plan *plan, struct tt_err *err)
+static int expire_job(struct job_pass *rec, struct tt_err *err)
 {
     uint64_t ended_ms = 0;
-    int64_t seconds = tt_json_get_i64(plan->spec, "ttlSecondsAfterFinished", -1);
-    (void)(tt_view_condition_true(&plan->job, "Complete", &ended_ms) ||
-           tt_view_condition_true(&plan->job, "Failed", &ended_ms)); /* one of them is true */
+    int64_t seconds = tt_json_get_i64(rec->spec, "ttlSecondsAfterFinished", -1);
+    (void)(tt_view_condition_true(&rec->job, "Complete", &ended_ms) ||
+           tt_view_condition_true(&rec->job, "Failed", &ended_ms)); /* one of them is true */
     if (seconds < 0) {
         return TT_OK;
     }
     uint64_t due_ms = ended_ms + (uint64_t)seconds * 1000u;
-    if (due_ms <= plan->pass->now_ms) {
-        return tt_pass_delete(plan->pass, &plan->job, -1, err);
+    if (due_ms <= rec->pass->now_ms) {
+        return tt_pass_delete(rec->pass, &rec->job, -1, err);
     }
-    plan->pass->requeue_after_ms = due_ms - plan->pass->now_ms;
+    rec->pass->requeue_after_ms = due_ms - rec->pass->now_ms;
     return TT_OK;
 }
 
-static int read_job(struct job_plan *plan, struct tt_err *err)
+static int read_job(struct job_pass *rec, struct tt_err *err)
 {
-    struct tt_arena *arena = plan->pass->arena;
-    plan->spec = yyjson_obj_get(plan->job.root, "spec");
-    plan->completions = tt_json_get_i64(plan->spec, "completions", -1);
-    plan->is_indexed = tt_str_eq_c(tt_json_get_str(plan->spec, "completionMode"), "Indexed");
-    plan->succeeded = tt_view_i64(&plan->job, "status.succeeded", 0);
-    plan->failed = tt_view_i64(&plan->job, "status.failed", 0);
-    size_t size = plan->is_indexed && plan->completions > 0 ? (size_t)plan->completions : 0;
-    plan->tries = tt_arena_alloc(arena, (size + 1) * sizeof *plan->tries);
-    if (plan->tries == NULL || !indexes_init(&plan->done, arena, size) ||
-        !indexes_init(&plan->lost, arena, size) || !indexes_init(&plan->busy, arena, size)) {
+    struct tt_arena *arena = rec->pass->arena;
+    rec->spec = yyjson_obj_get(rec->job.root, "spec");
+    rec->completions = tt_json_get_i64(rec->spec, "completions", -1);
+    rec->is_indexed = tt_str_eq_c(tt_json_get_str(rec->spec, "completionMode"), "Indexed");
+    rec->succeeded = tt_view_i64(&rec->job, "status.succeeded", 0);
+    rec->failed = tt_view_i64(&rec->job, "status.failed", 0);
+    size_t size = rec->is_indexed && rec->completions > 0 ? (size_t)rec->completions : 0;
+    rec->tries = tt_arena_alloc(arena, (size + 1) * sizeof *rec->tries);
+    if (rec->tries == NULL || !indexes_init(&rec->done, arena, size) ||
+        !indexes_init(&rec->failed_indexes, arena, size) || !indexes_init(&rec->busy, arena, size)) {
         return TT_FAIL(err, TT_ETOOLARGE, "track %zu indexes: memory limit exceeded", size);
     }
-    memset(plan->tries, 0, (size + 1) * sizeof *plan->tries);
-    indexes_read(&plan->done, tt_view_str(&plan->job, "status.completedIndexes"));
-    plan->succeeded = plan->is_indexed ? (int64_t)plan->done.count : plan->succeeded;
-    indexes_read(&plan->lost, tt_view_str(&plan->job, "status.failedIndexes"));
-    return tt_label_selector_ifrom(arena, yyjson_obj_get(plan->spec, "selector"), &plan->selector,
+    memset(rec->tries, 0, (size + 1) * sizeof *rec->tries);
+    indexes_read(&rec->done, tt_view_str(&rec->job, "status.completedIndexes"));
+    rec->succeeded = rec->is_indexed ? (int64_t)rec->done.count : rec->succeeded;
+    indexes_read(&rec->failed_indexes, tt_view_str(&rec->job, "status.failedIndexes"));
+    return tt_label_selector_ifrom(arena, yyjson_obj_get(rec->spec, "selector"), &rec->selector,
                                    err);
 }
 
-static bool is_others(const struct job_plan *plan)
+static bool is_managed_externally(const struct job_pass *rec)
 {
-    struct tt_str manager = tt_view_str(&plan->job, "spec.managedBy");
+    struct tt_str manager = tt_view_str(&rec->job, "spec.managedBy");
     return manager.len > 0 && !tt_str_eq_c(manager, "kubernetes.io/job-controller");
 }
 
-static int run(struct job_plan *plan, struct tt_err *err)
+static int sync_job(struct job_pass *rec, struct tt_err *err)
 {
-    if (plan->moved || plan->has_more || plan->surplus > 0) { /* a pass writes each key only once */
+    if (rec->owners_changed || rec->has_more || rec->surplus > 0) { /* a pass writes each key only once */
         return TT_FAIL(err, TT_EBUSY, "reconciling continues after the commit");
     }
-    recall(plan);
-    look_at_failures(plan);
-    look_at_successes(plan);
-    bool rests = yyjson_is_true(yyjson_obj_get(plan->spec, "suspend"));
-    return plan->end != NULL || rests ? delete_pods(plan, 0, err) : scale(plan, err);
+    restore_outcome(rec);
+    check_failure(rec);
+    check_success(rec);
+    bool is_suspended = yyjson_is_true(yyjson_obj_get(rec->spec, "suspend"));
+    return rec->outcome != NULL || is_suspended ? delete_pods(rec, 0, err) : scale(rec, err);
 }
 
 static int reconcile_job(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
-    struct job_plan plan = {.pass = pass, .job = *view};
-    if (is_others(&plan)) {
+    struct job_pass rec = {.pass = pass, .job = *view};
+    if (is_managed_externally(&rec)) {
         return TT_OK;
     }
-    int r = read_job(&plan, err);
-    if (r == TT_OK && (tt_view_condition_true(&plan.job, "Complete", NULL) ||
-                       tt_view_condition_true(&plan.job, "Failed", NULL))) {
-        return end_of_life(&plan, err);
+    int r = read_job(&rec, err);
+    if (r == TT_OK && (tt_view_condition_true(&rec.job, "Complete", NULL) ||
+                       tt_view_condition_true(&rec.job, "Failed", NULL))) {
+        return expire_job(&rec, err);
     }
     if (r == TT_OK) {
-        r = tt_controller_each_owned(self, pass, &plan.job, see_pod, &plan, err);
+        r = tt_controller_each_owned(self, pass, &rec.job, claim_pod, &rec, err);
     }
     if (r == TT_OK) {
-        r = run(&plan, err);
+        r = sync_job(&rec, err);
     }
     if (r != TT_OK && r != TT_EBUSY) {
         return r;
     }
-    int status = write_status(&plan, err);
-    if (status == TT_EBUSY && plan.counted > 0) { /* the annotations must not commit without the counts */
+    int status = write_status(&rec, err);
+    if (status == TT_EBUSY && rec.counted > 0) { /* the annotations must not commit without the counts */
         return TT_FAIL(err, TT_ETOOLARGE, "the status and the counted pods exceed the transaction size limit");
     }
     return status != TT_OK ? status : r;

@@ -18,7 +18,7 @@ static bool has_value(yyjson_val *values, int64_t code)
 }
 
 /* Reports whether an onExitCodes rule matches. Containers that exited with 0 never match. */
-static bool fits_exit_codes(yyjson_val *rule, const struct tt_view *pod)
+static bool matches_exit_codes(yyjson_val *rule, const struct tt_view *pod)
 {
     static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses"};
     struct tt_str only = tt_json_get_str(rule, "containerName");
@@ -40,7 +40,7 @@ static bool fits_exit_codes(yyjson_val *rule, const struct tt_view *pod)
     return false;
 }
 
-static bool fits_conditions(yyjson_val *patterns, const struct tt_view *pod)
+static bool matches_conditions(yyjson_val *patterns, const struct tt_view *pod)
 {
     yyjson_val *pattern;
     yyjson_val *condition;
@@ -59,7 +59,7 @@ static bool fits_conditions(yyjson_val *patterns, const struct tt_view *pod)
     return false;
 }
 
-enum job_verdict job_judge(yyjson_val *spec, const struct tt_view *pod)
+enum job_failure_action job_match_failure_policy(yyjson_val *spec, const struct tt_view *pod)
 {
     yyjson_val *rule;
     size_t i;
@@ -68,8 +68,8 @@ enum job_verdict job_judge(yyjson_val *spec, const struct tt_view *pod)
     {
         yyjson_val *codes = yyjson_obj_get(rule, "onExitCodes");
         struct tt_str action = tt_json_get_str(rule, "action");
-        if (codes != NULL ? !fits_exit_codes(codes, pod)
-                          : !fits_conditions(yyjson_obj_get(rule, "onPodConditions"), pod)) {
+        if (codes != NULL ? !matches_exit_codes(codes, pod)
+                          : !matches_conditions(yyjson_obj_get(rule, "onPodConditions"), pod)) {
             continue;
         }
         return tt_str_eq_c(action, "Ignore")      ? JOB_IGNORE
@@ -117,20 +117,20 @@ bool job_has_succeeded(yyjson_val *spec, const struct indexes *done, struct tt_a
     yyjson_arr_foreach(tt_json_get(spec, "successPolicy.rules"), i, n, rule)
     {
         struct tt_str text = tt_json_get_str(rule, "succeededIndexes");
-        struct indexes wanted = {.size = 0};
+        struct indexes required = {.size = 0};
         size_t found = 0;
         if (text.len == 0) {
             found = done->count;
-        } else if (!indexes_init(&wanted, arena, done->size)) {
+        } else if (!indexes_init(&required, arena, done->size)) {
             return false;
         } else {
-            indexes_read(&wanted, text);
-            for (size_t k = 0; k < wanted.size; k++) {
-                found += indexes_has(&wanted, k) && indexes_has(done, k);
+            indexes_read(&required, text);
+            for (size_t k = 0; k < required.size; k++) {
+                found += indexes_has(&required, k) && indexes_has(done, k);
             }
         }
         int64_t enough = tt_json_get_i64(rule, "succeededCount",
-                                         text.len > 0 ? (int64_t)wanted.count : INT64_MAX);
+                                         text.len > 0 ? (int64_t)required.count : INT64_MAX);
         if ((int64_t)found >= enough) {
             return true;
         }

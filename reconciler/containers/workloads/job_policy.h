@@ -9,10 +9,10 @@
 #include "reconciler/containers/workloads/indexes.h"
 #include "reconciler/engine/pass.h"
 
-enum job_verdict { JOB_COUNT, JOB_IGNORE, JOB_FAIL_INDEX, JOB_FAIL };
+enum job_failure_action { JOB_COUNT, JOB_IGNORE, JOB_FAIL_INDEX, JOB_FAIL };
 /* Returns the action of the first spec.podFailurePolicy rule that matches a failed pod, or
  * JOB_COUNT. */
-enum job_verdict job_judge(yyjson_val *spec, const struct tt_view *pod);
+enum job_failure_action job_match_failure_policy(yyjson_val *spec, const struct tt_view *pod);
 /* Returns when the pod's last container finished, or its creation time if none ran. */
 uint64_t job_pod_ended_ms(const struct tt_view *pod);
 /* Returns the delay after this many consecutive failures: 10 s, doubling up to 10 min. */

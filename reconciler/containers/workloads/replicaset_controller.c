@@ -11,14 +11,14 @@
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
 
-enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, REFUSED_AGAIN_MS = 5000 };
+enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, RETRY_MS = 5000 };
 
 /* The data kept about one pod during a scan. */
 struct member {
     const struct tt_item *item; /* borrowed from the version */
-    int usefulness;             /* lower is deleted first */
+    int rank;             /* lower is deleted first */
 };
-struct replicaset_plan {
+struct replicaset_pass {
     struct tt_pass *pass;                     /* borrowed */
     struct tt_view set;
     const struct tt_label_selector *selector; /* of spec.selector, in the arena */
@@ -28,13 +28,13 @@ struct replicaset_plan {
     int64_t ready;                            /* pods with condition Ready */
     int64_t available;                        /* pods ready for min_ready_seconds */
     int64_t min_ready_seconds;
-    struct tt_str refusal;                    /* why admission rejected a pod; "": no rejection */
-    bool moved; /* pods were adopted or released: scale after the commit */
+    struct tt_str rejection;                    /* why admission rejected a pod; "": no rejection */
+    bool owners_changed; /* pods were adopted or released: scale after the commit */
 };
 
 /* Ranks a pod for deletion, lowest first: unscheduled, not running, not ready, ready. compare_rank
  * breaks ties by deleting the youngest. */
-static int usefulness(const struct tt_view *pod)
+static int deletion_rank(const struct tt_view *pod)
 {
     if (tt_view_str(pod, "spec.nodeName").len == 0) {
         return 0;
@@ -45,81 +45,81 @@ static int usefulness(const struct tt_view *pod)
     return tt_view_condition_true(pod, "Ready", NULL) ? 3 : 2;
 }
 
-static int remember(struct replicaset_plan *plan, const struct tt_view *pod, struct tt_err *err)
+static int add_member(struct replicaset_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
-    if (plan->pod_count == plan->pod_cap) {
-        size_t cap = plan->pod_cap == 0 ? 32 : 2 * plan->pod_cap;
+    if (rec->pod_count == rec->pod_cap) {
+        size_t cap = rec->pod_cap == 0 ? 32 : 2 * rec->pod_cap;
         struct member *pods =
-            cap > PODS_MAX ? NULL : tt_arena_alloc(plan->pass->arena, cap * sizeof *pods);
+            cap > PODS_MAX ? NULL : tt_arena_alloc(rec->pass->arena, cap * sizeof *pods);
         if (pods == NULL) {
-            return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", plan->pod_count);
+            return TT_FAIL(err, TT_ETOOLARGE, "more than %zu pods", rec->pod_count);
         }
-        if (plan->pod_count > 0) {
-            memcpy(pods, plan->pods, plan->pod_count * sizeof *pods);
+        if (rec->pod_count > 0) {
+            memcpy(pods, rec->pods, rec->pod_count * sizeof *pods);
         }
-        plan->pods = pods;
-        plan->pod_cap = cap;
+        rec->pods = pods;
+        rec->pod_cap = cap;
     }
-    plan->pods[plan->pod_count++] = (struct member){pod->item, usefulness(pod)};
+    rec->pods[rec->pod_count++] = (struct member){pod->item, deletion_rank(pod)};
     return TT_OK;
 }
 
-static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct replicaset_plan *plan = ctx;
+    struct replicaset_pass *rec = ctx;
     struct tt_str kind;
     struct tt_str name;
     struct tt_str uid;
     bool owned = tt_view_controller(pod, &kind, &name, &uid);
-    if (owned && !tt_str_eq(uid, tt_view_uid(&plan->set))) {
+    if (owned && !tt_str_eq(uid, tt_view_uid(&rec->set))) {
         return TT_OK;
     }
     if (!pod_is_active(pod)) {
         return TT_OK;
     }
     bool matches =
-        tt_label_selector_imatch(plan->selector, tt_json_get(pod->root, "metadata.labels"));
-    if (owned != matches && !tt_pass_is_full(plan->pass)) {
-        int r = owned ? release_owned(plan->pass, &plan->set, pod, err)
-                      : adopt_orphan(plan->pass, &plan->set, pod, err);
+        tt_label_selector_imatch(rec->selector, tt_json_get(pod->root, "metadata.labels"));
+    if (owned != matches && !tt_pass_is_full(rec->pass)) {
+        int r = owned ? release_owned(rec->pass, &rec->set, pod, err)
+                      : adopt_orphan(rec->pass, &rec->set, pod, err);
         if (r != TT_OK) {
             return r;
         }
-        plan->moved = true;
+        rec->owners_changed = true;
     }
     if (!matches) {
         return TT_OK;
     }
     uint64_t wait_ms;
-    plan->ready += tt_view_condition_true(pod, "Ready", NULL) ? 1 : 0;
-    plan->available +=
-        pod_is_available(pod, plan->min_ready_seconds, plan->pass->now_ms, &wait_ms) ? 1 : 0;
+    rec->ready += tt_view_condition_true(pod, "Ready", NULL) ? 1 : 0;
+    rec->available +=
+        pod_is_available(pod, rec->min_ready_seconds, rec->pass->now_ms, &wait_ms) ? 1 : 0;
     if (wait_ms > 0 &&
-        (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms)) {
-        plan->pass->requeue_after_ms = wait_ms;
+        (rec->pass->requeue_after_ms == 0 || wait_ms < rec->pass->requeue_after_ms)) {
+        rec->pass->requeue_after_ms = wait_ms;
     }
-    return remember(plan, pod, err);
+    return add_member(rec, pod, err);
 }
 
-static int create_pod(struct replicaset_plan *plan, struct tt_err *err)
+static int create_pod(struct replicaset_pass *rec, struct tt_err *err)
 {
-    yyjson_val *template = tt_json_get(plan->set.root, "spec.template");
-    yyjson_mut_doc *pod = pod_of_template(plan->pass, &plan->set, template);
-    char *prefix = tt_arena_printf(plan->pass->arena, "%.*s-", TT_STR_ARG(plan->set.ref.name));
+    yyjson_val *template = tt_json_get(rec->set.root, "spec.template");
+    yyjson_mut_doc *pod = pod_of_template(rec->pass, &rec->set, template);
+    char *prefix = tt_arena_printf(rec->pass->arena, "%.*s-", TT_STR_ARG(rec->set.ref.name));
     if (pod == NULL || prefix == NULL ||
         !tt_json_set_str(pod, yyjson_mut_doc_get_root(pod), "metadata.generateName",
                          tt_str_c(prefix))) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
-    return pod_create(plan->pass, &plan->set, pod, err);
+    return pod_create(rec->pass, &rec->set, pod, err);
 }
 
-static int by_usefulness(const void *left, const void *right)
+static int compare_rank(const void *left, const void *right)
 {
     const struct member *a = left;
     const struct member *b = right;
-    if (a->usefulness != b->usefulness) {
-        return a->usefulness - b->usefulness;
+    if (a->rank != b->rank) {
+        return a->rank - b->rank;
     }
     if (a->item->create_revision != b->item->create_revision) {
         return a->item->create_revision > b->item->create_revision ? -1 : 1;
@@ -129,70 +129,70 @@ static int by_usefulness(const void *left, const void *right)
 
 /* Saves an admission error for the ReplicaFailure condition and clears it, so that the pass
  * succeeds. */
-static int keep_refusal(struct replicaset_plan *plan, struct tt_err *err)
+static int save_rejection(struct replicaset_pass *rec, struct tt_err *err)
 {
     const char *cause = tt_err_cause(err);
-    const char *copy = tt_arena_strndup(plan->pass->arena, cause, strlen(cause));
-    plan->refusal = tt_str_c(copy != NULL ? copy : "not admitted");
-    plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
+    const char *copy = tt_arena_strndup(rec->pass->arena, cause, strlen(cause));
+    rec->rejection = tt_str_c(copy != NULL ? copy : "not admitted");
+    rec->pass->requeue_after_ms = RETRY_MS;
     tt_err_init(err);
     return TT_OK;
 }
 
-static int scale(struct replicaset_plan *plan, struct tt_err *err)
+static int scale(struct replicaset_pass *rec, struct tt_err *err)
 {
-    int64_t wanted = tt_view_i64(&plan->set, "spec.replicas", 1);
-    int64_t missing = wanted - (int64_t)plan->pod_count;
+    int64_t desired = tt_view_i64(&rec->set, "spec.replicas", 1);
+    int64_t missing = desired - (int64_t)rec->pod_count;
     int r = TT_OK;
     for (int64_t i = 0; r == TT_OK && i < missing; i++) {
         if (i == CREATE_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
         }
-        r = create_pod(plan, err);
+        r = create_pod(rec, err);
     }
-    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) {
-        return keep_refusal(plan, err);
+    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) {
+        return save_rejection(rec, err);
     }
     if (missing < 0) {
-        qsort(plan->pods, plan->pod_count, sizeof *plan->pods, by_usefulness);
+        qsort(rec->pods, rec->pod_count, sizeof *rec->pods, compare_rank);
     }
     for (int64_t i = 0; r == TT_OK && i < -missing; i++) {
         if (i == DELETE_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
-        r = pod_delete(plan->pass, &plan->set, plan->pods[i].item, err);
+        r = pod_delete(rec->pass, &rec->set, rec->pods[i].item, err);
     }
     return r;
 }
 
-static int write_status(struct replicaset_plan *plan, struct tt_err *err)
+static int write_status(struct replicaset_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
-    int r = tt_pass_edit(plan->pass, &plan->set, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->set, &object, err);
     if (r != TT_OK) {
         return r;
     }
     const struct tt_condition failure = {.type = "ReplicaFailure",
                                          .status = "True",
                                          .reason = "FailedCreate",
-                                         .message = plan->refusal};
-    bool has_failed = plan->refusal.len > 0;
-    bool is_told =
-        tt_view_condition_true(&plan->set, failure.type, NULL); /* keep it: the message varies per attempt */
-    int64_t count = (int64_t)plan->pod_count;
+                                         .message = rec->rejection};
+    bool has_failed = rec->rejection.len > 0;
+    bool is_reported =
+        tt_view_condition_true(&rec->set, failure.type, NULL); /* keep it: the message varies per attempt */
+    int64_t count = (int64_t)rec->pod_count;
     yyjson_mut_val *status =
         TT_JSON_BUILD(object.doc,
                       "{replicas: %, fullyLabeledReplicas: %?, readyReplicas: %?,"
                       " availableReplicas: %?, observedGeneration: %, conditions: %?}",
-                      TT_IN(count), TT_IN(count), TT_IN(plan->ready), TT_IN(plan->available),
-                      TT_IN(tt_view_i64(&plan->set, "metadata.generation", 0)),
-                      TT_IN(has_failed ? tt_json_get(plan->set.root, "status.conditions") : NULL));
+                      TT_IN(count), TT_IN(count), TT_IN(rec->ready), TT_IN(rec->available),
+                      TT_IN(tt_view_i64(&rec->set, "metadata.generation", 0)),
+                      TT_IN(has_failed ? tt_json_get(rec->set.root, "status.conditions") : NULL));
     if (status == NULL || !tt_json_put(object.doc, object.root, TT_STR("status"), status) ||
-        (has_failed && !is_told &&
-         !tt_object_set_condition(&object, &failure, plan->pass->now_ms, false))) {
+        (has_failed && !is_reported &&
+         !tt_object_set_condition(&object, &failure, rec->pass->now_ms, false))) {
         return TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
     }
-    return tt_pass_update_status(plan->pass, &plan->set, &object, err);
+    return tt_pass_update_status(rec->pass, &rec->set, &object, err);
 }
 
 /* A ReplicationController has a plain label map as its selector, without matchLabels. */
@@ -201,39 +201,39 @@ static bool is_replication_controller(const struct tt_view *set)
     return set->ref.group.len == 0;
 }
 
-static int read_selector(struct replicaset_plan *plan, struct tt_err *err)
+static int read_selector(struct replicaset_pass *rec, struct tt_err *err)
 {
-    struct tt_arena *arena = plan->pass->arena;
-    yyjson_val *selector = tt_json_get(plan->set.root, "spec.selector");
-    if (!is_replication_controller(&plan->set)) {
-        return tt_label_selector_ifrom(arena, selector, &plan->selector, err);
+    struct tt_arena *arena = rec->pass->arena;
+    yyjson_val *selector = tt_json_get(rec->set.root, "spec.selector");
+    if (!is_replication_controller(&rec->set)) {
+        return tt_label_selector_ifrom(arena, selector, &rec->selector, err);
     }
     yyjson_mut_doc *doc = tt_json_new(arena);
     yyjson_mut_val *wrapped = TT_JSON_BUILD(doc, "{matchLabels: %}", TT_IN(selector));
-    return wrapped != NULL ? tt_label_selector_from(arena, wrapped, &plan->selector, err)
+    return wrapped != NULL ? tt_label_selector_from(arena, wrapped, &rec->selector, err)
                            : TT_FAIL(err, TT_ETOOLARGE, "read the selector: memory limit exceeded");
 }
 
 static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
-    struct replicaset_plan plan = {.pass = pass, .set = *view};
-    plan.min_ready_seconds = tt_view_i64(&plan.set, "spec.minReadySeconds", 0);
-    int r = read_selector(&plan, err);
+    struct replicaset_pass rec = {.pass = pass, .set = *view};
+    rec.min_ready_seconds = tt_view_i64(&rec.set, "spec.minReadySeconds", 0);
+    int r = read_selector(&rec, err);
     if (r == TT_OK) {
-        r = tt_controller_each_owned(self, pass, &plan.set, see_pod, &plan, err);
+        r = tt_controller_each_owned(self, pass, &rec.set, claim_pod, &rec, err);
     }
-    if (r == TT_OK && plan.moved) { /* a pass writes each key only once */
-        r = tt_pass_rely(pass, &plan.set, err);
+    if (r == TT_OK && rec.owners_changed) { /* a pass writes each key only once */
+        r = tt_pass_rely(pass, &rec.set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "scaling continues after the adoption commits");
     }
     if (r == TT_OK) {
-        r = scale(&plan, err);
+        r = scale(&rec, err);
     }
     if (r != TT_OK && r != TT_EBUSY) {
         return r;
     }
-    int status = pass->write_count < TT_PASS_WRITES_MAX ? write_status(&plan, err) : TT_OK;
+    int status = pass->write_count < TT_PASS_WRITES_MAX ? write_status(&rec, err) : TT_OK;
     return status != TT_OK ? status : r;
 }
 

@@ -16,8 +16,8 @@ void retention_init(struct retention *retention, struct tt_pass *pass, const str
     int64_t first = tt_view_i64(set, "spec.ordinals.start", 0);
     *retention = (struct retention){.pass = pass,
                                     .set = set,
-                                    .ends_with_set = tt_str_eq_c(deleted, "Delete"), /* or Retain */
-                                    .ends_with_pod = tt_str_eq_c(scaled, "Delete"),
+                                    .deletes_with_set = tt_str_eq_c(deleted, "Delete"), /* or Retain */
+                                    .deletes_with_pod = tt_str_eq_c(scaled, "Delete"),
                                     .first = first,
                                     .end = first + tt_view_i64(set, "spec.replicas", 1)};
 }
@@ -30,10 +30,10 @@ static yyjson_mut_val *reference(const struct tt_pass *pass, yyjson_mut_doc *doc
                          TT_IN(kind->kind), TT_IN(owner->ref.name), TT_IN(tt_view_uid(owner)));
 }
 
-bool retention_begin(const struct retention *retention, yyjson_mut_doc *claim)
+bool retention_init_claim(const struct retention *retention, yyjson_mut_doc *claim)
 {
     yyjson_mut_val *list = yyjson_mut_arr(claim);
-    return !retention->ends_with_set ||
+    return !retention->deletes_with_set ||
            (yyjson_mut_arr_append(list, reference(retention->pass, claim, retention->set)) &&
             tt_json_set(claim, yyjson_mut_doc_get_root(claim), "metadata.ownerReferences", list));
 }
@@ -41,7 +41,7 @@ bool retention_begin(const struct retention *retention, yyjson_mut_doc *claim)
 /* Parses a claim name: "data-web-3" of template "data" and set "web" belongs to pod "web-3".
  * Returns false if the claim is not the set's. */
 static bool read_name(const struct retention *retention, struct tt_str name, struct tt_str *ret_pod,
-                      int64_t *ret_number)
+                      int64_t *ret_ordinal)
 {
     struct tt_str set = retention->set->ref.name;
     yyjson_val *template;
@@ -54,8 +54,8 @@ static bool read_name(const struct retention *retention, struct tt_str name, str
         bool is_own = tt_str_starts(name, own) && name.len > own.len + set.len + 2 &&
                       name.ptr[own.len] == '-' && tt_str_starts(pod, set) &&
                       pod.ptr[set.len] == '-';
-        if (is_own && tt_str_to_i64(tt_str_skip(pod, set.len + 1), ret_number) &&
-            *ret_number >= 0) {
+        if (is_own && tt_str_to_i64(tt_str_skip(pod, set.len + 1), ret_ordinal) &&
+            *ret_ordinal >= 0) {
             *ret_pod = pod;
             return true;
         }
@@ -64,7 +64,7 @@ static bool read_name(const struct retention *retention, struct tt_str name, str
 }
 
 /* Reports whether an owner reference points to the set or to the claim's pod. */
-static bool is_ours(const struct retention *retention, struct tt_str pod, struct tt_str kind,
+static bool is_managed(const struct retention *retention, struct tt_str pod, struct tt_str kind,
                     struct tt_str name, struct tt_str uid)
 {
     return tt_str_eq(uid, tt_view_uid(retention->set)) ||
@@ -73,23 +73,23 @@ static bool is_ours(const struct retention *retention, struct tt_str pod, struct
 
 /* Reports whether `owner` is the claim's only managed owner or, if owner is NULL, whether it has
  * none. */
-static bool is_settled(const struct retention *retention, const struct tt_view *claim,
+static bool has_desired_owner(const struct retention *retention, const struct tt_view *claim,
                        struct tt_str pod, const struct tt_view *owner)
 {
-    size_t i, n, ours = 0;
+    size_t i, n, managed = 0;
     yyjson_val *one;
-    bool is_there = owner == NULL;
+    bool has_owner = owner == NULL;
     yyjson_arr_foreach(tt_json_get(claim->root, "metadata.ownerReferences"), i, n, one)
     {
         struct tt_str uid = tt_json_get_str(one, "uid");
-        ours += is_ours(retention, pod, tt_json_get_str(one, "kind"), tt_json_get_str(one, "name"),
+        managed += is_managed(retention, pod, tt_json_get_str(one, "kind"), tt_json_get_str(one, "name"),
                         uid);
-        is_there |= owner != NULL && tt_str_eq(uid, tt_view_uid(owner));
+        has_owner |= owner != NULL && tt_str_eq(uid, tt_view_uid(owner));
     }
-    return is_there && ours == (owner != NULL ? 1 : 0);
+    return has_owner && managed == (owner != NULL ? 1 : 0);
 }
 
-static int give(const struct retention *retention, const struct tt_view *claim, struct tt_str pod,
+static int set_owner(const struct retention *retention, const struct tt_view *claim, struct tt_str pod,
                 const struct tt_view *owner, struct tt_err *err)
 {
     struct tt_object object;
@@ -101,7 +101,7 @@ static int give(const struct retention *retention, const struct tt_view *claim, 
     list = list != NULL ? list : yyjson_mut_arr(object.doc);
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(list);
     while ((one = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (is_ours(retention, pod, tt_json_mut_get_str(one, "kind"),
+        if (is_managed(retention, pod, tt_json_mut_get_str(one, "kind"),
                     tt_json_mut_get_str(one, "name"), tt_json_mut_get_str(one, "uid"))) {
             tt_json_remove_item(&iter);
         }
@@ -118,7 +118,7 @@ static int give(const struct retention *retention, const struct tt_view *claim, 
 }
 
 /* Reports whether a pod of this name owns the claim, so that the claim is deleted after it. */
-static bool goes_with(const struct tt_view *claim, struct tt_str pod)
+static bool is_owned_by_pod(const struct tt_view *claim, struct tt_str pod)
 {
     size_t i, n;
     yyjson_val *one;
@@ -142,44 +142,44 @@ static bool has_pod(const struct retention *retention, const struct tt_view *pod
 
 /* Reconciles one claim. A claim beyond the desired ordinals may be left from an earlier set of the
  * same name, so it gets an owner only while this set has its pod. */
-static int see_claim(void *ctx, const struct tt_view *claim, struct tt_err *err)
+static int reconcile_claim(void *ctx, const struct tt_view *claim, struct tt_err *err)
 {
     const struct retention *retention = ctx;
     struct tt_object_ref ref = {.resource = TT_STR("pods"), .ns = claim->ref.ns};
-    const struct tt_view *owner = retention->ends_with_set ? retention->set : NULL;
+    const struct tt_view *owner = retention->deletes_with_set ? retention->set : NULL;
     struct tt_view pod = {.item = NULL};
-    int64_t number;
+    int64_t ordinal;
     int r = TT_OK;
-    if (tt_view_is_deleting(claim) || !read_name(retention, claim->ref.name, &ref.name, &number)) {
+    if (tt_view_is_deleting(claim) || !read_name(retention, claim->ref.name, &ref.name, &ordinal)) {
         return TT_OK;
     }
-    if (number < retention->first || number >= retention->end) { /* condemned */
+    if (ordinal < retention->first || ordinal >= retention->end) { /* condemned */
         r = tt_pass_get(retention->pass, &ref, &pod, err);
-        bool is_held = r == TT_OK && has_pod(retention, &pod);
-        if (r != TT_OK || (!is_held && (retention->ends_with_set || goes_with(claim, ref.name)))) {
+        bool pod_exists = r == TT_OK && has_pod(retention, &pod);
+        if (r != TT_OK || (!pod_exists && (retention->deletes_with_set || is_owned_by_pod(claim, ref.name)))) {
             return r;
         }
-        owner = is_held && retention->ends_with_pod ? &pod : owner;
+        owner = pod_exists && retention->deletes_with_pod ? &pod : owner;
     }
-    if (is_settled(retention, claim, ref.name, owner)) {
+    if (has_desired_owner(retention, claim, ref.name, owner)) {
         return TT_OK;
     }
     return tt_pass_is_full(retention->pass)
                ? TT_FAIL(err, TT_EBUSY, "more claims will be updated in the next pass")
-               : give(retention, claim, ref.name, owner, err);
+               : set_owner(retention, claim, ref.name, owner, err);
 }
 
-int retention_settle(struct retention *retention, struct tt_err *err)
+int retention_reconcile(struct retention *retention, struct tt_err *err)
 {
     const struct tt_object_ref claims = {.resource = TT_STR("persistentvolumeclaims"),
                                          .ns = retention->set->ref.ns};
     char needle[NEEDLE_SIZE_MAX];
-    bool may_need_owners = retention->ends_with_set || retention->ends_with_pod;
+    bool may_need_owners = retention->deletes_with_set || retention->deletes_with_pod;
     (void)snprintf(needle, sizeof needle, "-%.*s-", TT_STR_ARG(retention->set->ref.name));
     const struct tt_pass_search search = {.prefix = &claims,
                                           .needle = may_need_owners ? tt_str_c(needle)
                                                                     : TT_STR("\"ownerReferences\""),
-                                          .each = see_claim,
+                                          .each = reconcile_claim,
                                           .ctx = retention};
     yyjson_val *templates = tt_json_get(retention->set->root, "spec.volumeClaimTemplates");
     return yyjson_arr_size(templates) > 0 ? tt_pass_search(retention->pass, &search, err) : TT_OK;

@@ -13,14 +13,14 @@
 struct retention {
     struct tt_pass *pass;      /* borrowed */
     const struct tt_view *set; /* borrowed */
-    bool ends_with_set;        /* whenDeleted: Delete */
-    bool ends_with_pod;        /* whenScaled: Delete */
+    bool deletes_with_set;        /* whenDeleted: Delete */
+    bool deletes_with_pod;        /* whenScaled: Delete */
     int64_t first, end;        /* desired ordinals; `end` is exclusive */
 };
 void retention_init(struct retention *retention, struct tt_pass *pass, const struct tt_view *set);
 /* Updates the owner references of all the set's claims to match the policy. */
-int retention_settle(struct retention *retention, struct tt_err *err) TT_MUST_USE;
+int retention_reconcile(struct retention *retention, struct tt_err *err) TT_MUST_USE;
 /* Sets the owner of a new claim if the policy requires one. Returns false if the arena is full. */
-bool retention_begin(const struct retention *retention, yyjson_mut_doc *claim) TT_MUST_USE;
+bool retention_init_claim(const struct retention *retention, yyjson_mut_doc *claim) TT_MUST_USE;
 
 #endif

@@ -7,15 +7,15 @@
 
 enum { HASH_SIZE = 10, LIMIT_DEFAULT = 10, TRIM_MAX = 10 /* deleted per pass */ };
 
-struct look {
+struct history {
     struct tt_pass *pass;        /* borrowed */
     const struct tt_view *owner; /* borrowed */
     struct revisions *found;     /* the output */
     struct tt_str data;          /* revision data of the current template */
-    yyjson_val *wanted;          /* `data`, parsed */
+    yyjson_val *desired;          /* `data`, parsed */
 };
 
-static struct tt_str keep(struct tt_pass *pass, struct tt_str text)
+static struct tt_str copy_str(struct tt_pass *pass, struct tt_str text)
 {
     const char *copy = tt_arena_strndup(pass->arena, text.len > 0 ? text.ptr : "", text.len);
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
@@ -23,26 +23,26 @@ static struct tt_str keep(struct tt_pass *pass, struct tt_str text)
 
 /* Hashes the template in the alphabet of generated names. The owner's resource is included, because
  * a DaemonSet and a StatefulSet may share a name and template. */
-static struct tt_str hash_of(const struct look *look)
+static struct tt_str hash_of(const struct history *history)
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     char out[HASH_SIZE];
-    uint64_t hash = tt_str_hash(look->data) ^ tt_str_hash(look->owner->ref.resource);
+    uint64_t hash = tt_str_hash(history->data) ^ tt_str_hash(history->owner->ref.resource);
     for (size_t i = 0; i < HASH_SIZE; i++) {
         out[i] = alphabet[hash % (sizeof alphabet - 1)];
         hash /= sizeof alphabet - 1;
     }
-    return keep(look->pass, tt_str(out, HASH_SIZE));
+    return copy_str(history->pass, tt_str(out, HASH_SIZE));
 }
 
-static int see_revision(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int collect_revision(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    struct look *look = ctx;
-    struct revisions *found = look->found;
+    struct history *history = ctx;
+    struct revisions *found = history->found;
     struct tt_str kind, name, uid;
     yyjson_mut_doc *copy = NULL;
     if (!tt_view_controller(view, &kind, &name, &uid) ||
-        !tt_str_eq(uid, tt_view_uid(look->owner)) || tt_view_is_deleting(view)) {
+        !tt_str_eq(uid, tt_view_uid(history->owner)) || tt_view_is_deleting(view)) {
         return TT_OK;
     }
     if (found->count == REVISIONS_MAX) {
@@ -50,32 +50,32 @@ static int see_revision(void *ctx, const struct tt_view *view, struct tt_err *er
     }
     yyjson_val *data = yyjson_obj_get(view->root, "data");
     yyjson_val *labels = tt_json_get(view->root, "metadata.labels");
-    int r = tt_json_mutable(look->pass->arena, data, &copy, err); /* must outlive the peek */
+    int r = tt_json_mutable(history->pass->arena, data, &copy, err); /* must outlive the peek */
     if (r != TT_OK) {
         return r;
     }
     yyjson_alc alc;
-    tt_json_alc(look->pass->arena, &alc);
+    tt_json_alc(history->pass->arena, &alc);
     yyjson_val *kept = yyjson_doc_get_root(yyjson_mut_doc_imut_copy(copy, &alc));
     struct revision *revision = &found->items[found->count++];
     *revision = (struct revision){
-        .name = keep(look->pass, view->ref.name),
-        .hash = keep(look->pass, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
+        .name = copy_str(history->pass, view->ref.name),
+        .hash = copy_str(history->pass, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
         .number = tt_json_get_i64(view->root, "revision", 0),
         .template = tt_json_get(kept, "spec.template")};
     if (revision->hash.len == 0) { /* created by another client */
         revision->hash = revision->name;
     }
-    if (yyjson_equals(data, look->wanted) && revision->number >= found->newest.number) {
+    if (yyjson_equals(data, history->desired) && revision->number >= found->newest.number) {
         found->newest = *revision;
     }
     return TT_OK;
 }
 
-static int read_template(struct look *look, struct tt_err *err)
+static int read_template(struct history *history, struct tt_err *err)
 {
-    yyjson_mut_doc *doc = tt_json_new(look->pass->arena);
-    yyjson_val *template = tt_json_get(look->owner->root, "spec.template");
+    yyjson_mut_doc *doc = tt_json_new(history->pass->arena);
+    yyjson_val *template = tt_json_get(history->owner->root, "spec.template");
     yyjson_mut_val *copy = doc != NULL ? yyjson_val_mut_copy(doc, template) : NULL;
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *parsed = NULL;
@@ -84,9 +84,9 @@ static int read_template(struct look *look, struct tt_err *err)
         return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
     tt_json_mut_write(&text, TT_JSON_BUILD(doc, "{spec: {template: %}}", TT_IN(copy)));
-    look->data = keep(look->pass, tt_buf_view(&text));
-    int r = tt_json_read(look->pass->arena, look->data, &parsed, err);
-    look->wanted = yyjson_doc_get_root(parsed);
+    history->data = copy_str(history->pass, tt_buf_view(&text));
+    int r = tt_json_read(history->pass->arena, history->data, &parsed, err);
+    history->desired = yyjson_doc_get_root(parsed);
     return r;
 }
 
@@ -98,32 +98,32 @@ static const struct tt_kind *kind_of(const struct tt_pass *pass)
     return kind;
 }
 
-static int view_revision(const struct look *look, const struct revision *revision,
+static int view_revision(const struct history *history, const struct revision *revision,
                          struct tt_view *ret, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR("apps"), TT_STR("controllerrevisions"),
-                                      look->owner->ref.ns, revision->name};
-    return tt_pass_get(look->pass, &ref, ret, err);
+                                      history->owner->ref.ns, revision->name};
+    return tt_pass_get(history->pass, &ref, ret, err);
 }
 
 /* Adopts a revision that an earlier owner of the same name left behind, as `delete
  * --cascade=orphan` does. */
-static int take_over(struct look *look, const struct tt_view *orphan, struct tt_err *err)
+static int adopt_revision(struct history *history, const struct tt_view *orphan, struct tt_err *err)
 {
     struct tt_str kind, name, uid;
     if (tt_view_controller(orphan, &kind, &name, &uid) || tt_view_is_deleting(orphan)) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "revision %.*s has another owner or is being deleted",
                        TT_STR_ARG(orphan->ref.name));
     }
-    look->found->newest.number = tt_json_get_i64(orphan->root, "revision", 0);
-    return adopt_orphan(look->pass, look->owner, orphan, err);
+    history->found->newest.number = tt_json_get_i64(orphan->root, "revision", 0);
+    return adopt_orphan(history->pass, history->owner, orphan, err);
 }
 
-static int create(struct look *look, int64_t number, struct tt_err *err)
+static int create(struct history *history, int64_t number, struct tt_err *err)
 {
-    struct tt_pass *pass = look->pass;
-    const struct tt_view *owner = look->owner;
-    struct tt_str hash = hash_of(look);
+    struct tt_pass *pass = history->pass;
+    const struct tt_view *owner = history->owner;
+    struct tt_str hash = hash_of(history);
     char *name =
         tt_arena_printf(pass->arena, "%.*s-%.*s", TT_STR_ARG(owner->ref.name), TT_STR_ARG(hash));
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
@@ -132,38 +132,38 @@ static int create(struct look *look, int64_t number, struct tt_err *err)
         doc, "{metadata: {name: %, labels: %?, ownerReferences: [%]}, data: %, revision: %}",
         TT_IN(name != NULL ? name : ""),
         TT_IN(tt_json_get(owner->root, "spec.template.metadata.labels")), TT_IN(reference),
-        TT_IN(look->wanted), TT_IN(number));
+        TT_IN(history->desired), TT_IN(number));
     if (name == NULL || root == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, root);
-    if (!put_mark(doc, "labels", REVISION_LABEL, hash)) {
+    if (!put_metadata_entry(doc, "labels", REVISION_LABEL, hash)) {
         return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
-    look->found->newest =
-        (struct revision){tt_str_c(name), hash, number, tt_json_get(look->wanted, "spec.template")};
-    struct tt_view there;
-    int r = view_revision(look, &look->found->newest, &there, err);
-    if (r != TT_OK || there.item != NULL) {
-        return r != TT_OK ? r : take_over(look, &there, err);
+    history->found->newest =
+        (struct revision){tt_str_c(name), hash, number, tt_json_get(history->desired, "spec.template")};
+    struct tt_view existing;
+    int r = view_revision(history, &history->found->newest, &existing, err);
+    if (r != TT_OK || existing.item != NULL) {
+        return r != TT_OK ? r : adopt_revision(history, &existing, err);
     }
     return tt_pass_create(pass, kind_of(pass), owner->ref.ns, doc, err);
 }
 
 /* Makes the revision of a restored template the newest. */
-static int renumber(struct look *look, int64_t number, struct tt_err *err)
+static int renumber(struct history *history, int64_t number, struct tt_err *err)
 {
     struct tt_view view;
     struct tt_object object;
-    int r = view_revision(look, &look->found->newest, &view, err);
+    int r = view_revision(history, &history->found->newest, &view, err);
     if (r == TT_OK) {
-        r = tt_pass_edit(look->pass, &view, &object, err);
+        r = tt_pass_edit(history->pass, &view, &object, err);
     }
     if (r == TT_OK && !tt_json_put_i64(object.doc, object.root, TT_STR("revision"), number)) {
         r = TT_FAIL(err, TT_ETOOLARGE, "update revision: memory limit exceeded");
     }
-    look->found->newest.number = number;
-    return r == TT_OK ? tt_pass_update(look->pass, &view, &object, TT_PART_MAIN, err) : r;
+    history->found->newest.number = number;
+    return r == TT_OK ? tt_pass_update(history->pass, &view, &object, TT_PART_MAIN, err) : r;
 }
 
 static int newest_first(const void *left, const void *right)
@@ -173,11 +173,11 @@ static int newest_first(const void *left, const void *right)
     return (a->number < b->number) - (a->number > b->number);
 }
 
-static int trim(struct look *look, bool (*is_used)(void *ctx, const struct revision *revision),
+static int trim(struct history *history, bool (*is_used)(void *ctx, const struct revision *revision),
                 void *ctx, struct tt_err *err)
 {
-    struct revisions *found = look->found;
-    int64_t limit = tt_view_i64(look->owner, "spec.revisionHistoryLimit", LIMIT_DEFAULT);
+    struct revisions *found = history->found;
+    int64_t limit = tt_view_i64(history->owner, "spec.revisionHistoryLimit", LIMIT_DEFAULT);
     int64_t kept = 0;
     size_t deleted = 0;
     int r = TT_OK;
@@ -187,27 +187,27 @@ static int trim(struct look *look, bool (*is_used)(void *ctx, const struct revis
         struct tt_view view;
         if (!tt_str_eq(revision->name, found->newest.name) && !is_used(ctx, revision) &&
             ++kept > limit) {
-            r = view_revision(look, revision, &view, err);
-            r = r == TT_OK ? tt_pass_delete(look->pass, &view, -1, err) : r;
+            r = view_revision(history, revision, &view, err);
+            r = r == TT_OK ? tt_pass_delete(history->pass, &view, -1, err) : r;
             deleted++;
         }
     }
     return r;
 }
 
-int revisions_settle(struct tt_pass *pass, const struct tt_view *owner,
+int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
                      bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
                      struct revisions *ret, struct tt_err *err)
 {
     const struct tt_object_ref all = {
         .group = TT_STR("apps"), .resource = TT_STR("controllerrevisions"), .ns = owner->ref.ns};
-    struct look look = {.pass = pass, .owner = owner, .found = ret};
+    struct history history = {.pass = pass, .owner = owner, .found = ret};
     const struct tt_pass_search search = {
-        .prefix = &all, .needle = tt_view_uid(owner), .each = see_revision, .ctx = &look};
+        .prefix = &all, .needle = tt_view_uid(owner), .each = collect_revision, .ctx = &history};
     int64_t highest = 0;
     ret->count = 0;
     ret->newest = (struct revision){.number = 0};
-    int r = read_template(&look, err);
+    int r = read_template(&history, err);
     if (r == TT_OK) {
         r = tt_pass_search(pass, &search, err);
     }
@@ -215,11 +215,11 @@ int revisions_settle(struct tt_pass *pass, const struct tt_view *owner,
         highest = ret->items[i].number > highest ? ret->items[i].number : highest;
     }
     if (r == TT_OK && ret->newest.name.len == 0) {
-        r = create(&look, highest + 1, err);
+        r = create(&history, highest + 1, err);
     } else if (r == TT_OK && ret->newest.number < highest) {
-        r = renumber(&look, highest + 1, err);
+        r = renumber(&history, highest + 1, err);
     }
-    return r == TT_OK ? trim(&look, is_used, ctx, err) : r;
+    return r == TT_OK ? trim(&history, is_used, ctx, err) : r;
 }
 
 const struct revision *revisions_find(const struct revisions *revisions, struct tt_str name)

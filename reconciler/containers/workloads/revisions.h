@@ -28,7 +28,7 @@ struct revisions {
 };
 /* Reads the owner's revisions and creates or renumbers the one for its current template. Deletes
  * the oldest beyond spec.revisionHistoryLimit, except those for which is_used returns true. */
-int revisions_settle(struct tt_pass *pass, const struct tt_view *owner,
+int revisions_reconcile(struct tt_pass *pass, const struct tt_view *owner,
                      bool (*is_used)(void *ctx, const struct revision *revision), void *ctx,
                      struct revisions *ret, struct tt_err *err) TT_MUST_USE;
 /* Returns the revision with this name, or NULL. */

@@ -35,8 +35,8 @@ static void grow_new(const struct rollout_limits *limits, struct rollout_set *se
         fresh->next = limits->desired; /* scale down immediately */
         return;
     }
-    int64_t room = limits->desired + limits->surge_max - total(sets, count, false);
-    fresh->next = fresh->replicas + least(not_negative(room), limits->desired - fresh->replicas);
+    int64_t headroom = limits->desired + limits->surge_max - total(sets, count, false);
+    fresh->next = fresh->replicas + least(not_negative(headroom), limits->desired - fresh->replicas);
 }
 
 static int64_t take(struct rollout_set *set, int64_t at_most)
@@ -59,15 +59,15 @@ static void shrink_old(const struct rollout_limits *limits, struct rollout_set *
     for (size_t i = 0; i < count; i++) {
         available += least(sets[i].available, sets[i].next);
     }
-    int64_t spare = not_negative(available - available_min);
-    for (size_t i = 1; i < count && spare > 0; i++) {
-        spare -= take(&sets[i], spare);
+    int64_t excess = not_negative(available - available_min);
+    for (size_t i = 1; i < count && excess > 0; i++) {
+        excess -= take(&sets[i], excess);
     }
 }
 
 /* Orders sets for proportional scaling: larger first, then newer when growing and older when
  * shrinking. */
-static bool goes_before(const struct rollout_set *sets, size_t a, size_t b, bool grows)
+static bool scales_before(const struct rollout_set *sets, size_t a, size_t b, bool grows)
 {
     if (sets[a].replicas != sets[b].replicas) {
         return sets[a].replicas > sets[b].replicas;
@@ -78,12 +78,12 @@ static bool goes_before(const struct rollout_set *sets, size_t a, size_t b, bool
 
 /* Returns the next set to scale, or `count` if none is left. Unprocessed sets have a negative
  * `next`. */
-static size_t next_in_turn(const struct rollout_set *sets, size_t count, bool grows)
+static size_t next_to_scale(const struct rollout_set *sets, size_t count, bool grows)
 {
     size_t found = count;
     for (size_t i = 0; i < count; i++) {
         bool waits = sets[i].next < 0 && sets[i].replicas > 0;
-        if (waits && (found == count || goes_before(sets, i, found, grows))) {
+        if (waits && (found == count || scales_before(sets, i, found, grows))) {
             found = i;
         }
     }
@@ -101,7 +101,7 @@ static void scale_in_proportion(const struct rollout_limits *limits, struct roll
     for (size_t i = 0; i < count; i++) {
         sets[i].next = sets[i].replicas > 0 ? -1 : 0;
     }
-    while ((at = next_in_turn(sets, count, to_give > 0)) < count) {
+    while ((at = next_to_scale(sets, count, to_give > 0)) < count) {
         int64_t now = sets[at].replicas, before = limits->max_before;
         int64_t share = (2 * now * whole + before) / (2 * before) - now; /* rounded */
         int64_t left = to_give - given;

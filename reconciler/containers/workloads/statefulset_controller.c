@@ -18,121 +18,121 @@
 #define POD_NAME  "statefulset.kubernetes.io/pod-name"
 #define POD_INDEX "apps.kubernetes.io/pod-index"
 
-enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, REFUSED_AGAIN_MS = 5000 };
+enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, RETRY_MS = 5000 };
 
 struct member {
     const struct tt_item *item; /* borrowed from the version; NULL: missing */
-    int64_t number;
+    int64_t ordinal;
     struct tt_str revision;     /* its revision label; in the arena */
-    bool is_unplaced;           /* it has no node yet */
-    bool is_ending;
-    bool has_ended;             /* Succeeded or Failed */
+    bool is_unscheduled;           /* it has no node yet */
+    bool is_deleting;
+    bool is_finished;             /* Succeeded or Failed */
     bool is_ready;
     bool is_available;          /* Ready for minReadySeconds */
 };
-struct statefulset_plan {
+struct statefulset_pass {
     struct tt_pass *pass;                     /* borrowed */
     struct tt_view set;
     const struct tt_label_selector *selector;
     struct revisions revisions;
     struct retention retention;
     struct member *pods;                      /* indexed by ordinal - first; in the arena */
-    struct member *others;                    /* outside the desired ordinals; in the arena */
-    size_t pod_count, other_count;
+    struct member *condemned;                    /* outside the desired ordinals; in the arena */
+    size_t pod_count, condemned_count;
     int64_t first;                            /* spec.ordinals.start */
     bool is_ordered;                          /* podManagementPolicy OrderedReady */
-    bool moved;                               /* pods were adopted or released */
+    bool owners_changed;                               /* pods were adopted or released */
     bool waits;                               /* waiting for a pod: no more changes in this pass */
     size_t changes;                           /* pods created or deleted in this pass */
 };
 
 /* ---- pods ---- */
 
-static struct tt_str keep(const struct statefulset_plan *plan, struct tt_str text)
+static struct tt_str copy_str(const struct statefulset_pass *rec, struct tt_str text)
 {
-    const char *copy = tt_arena_strndup(plan->pass->arena, text.len > 0 ? text.ptr : "", text.len);
+    const char *copy = tt_arena_strndup(rec->pass->arena, text.len > 0 ? text.ptr : "", text.len);
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
 /* Returns the ordinal in a pod name (3 for "web-3" of set "web"), or -1 if the name is not the
  * set's. */
-static int64_t number_of(const struct statefulset_plan *plan, struct tt_str name)
+static int64_t ordinal_of(const struct statefulset_pass *rec, struct tt_str name)
 {
-    struct tt_str set = plan->set.ref.name;
+    struct tt_str set = rec->set.ref.name;
     struct tt_str rest = tt_str_skip(name, set.len + 1 < name.len ? set.len + 1 : name.len);
-    uint64_t number;
+    uint64_t ordinal;
     return tt_str_starts(name, set) && name.len > set.len + 1 && name.ptr[set.len] == '-' &&
-                   tt_str_to_u64(rest, &number) && number < INT32_MAX
-               ? (int64_t)number
+                   tt_str_to_u64(rest, &ordinal) && ordinal < INT32_MAX
+               ? (int64_t)ordinal
                : -1;
 }
 
-static int remember(struct statefulset_plan *plan, const struct tt_view *pod, int64_t number,
+static int add_member(struct statefulset_pass *rec, const struct tt_view *pod, int64_t ordinal,
                     struct tt_err *err)
 {
     struct tt_str phase = tt_view_str(pod, "status.phase");
     yyjson_val *labels = tt_json_get(pod->root, "metadata.labels");
     uint64_t wait_ms;
-    bool is_other = number < plan->first || number >= plan->first + (int64_t)plan->pod_count;
-    if (is_other && plan->other_count == REPLICAS_MAX) {
+    bool is_condemned = ordinal < rec->first || ordinal >= rec->first + (int64_t)rec->pod_count;
+    if (is_condemned && rec->condemned_count == REPLICAS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "more than %d pods", REPLICAS_MAX);
     }
     struct member *member =
-        is_other ? &plan->others[plan->other_count++] : &plan->pods[number - plan->first];
+        is_condemned ? &rec->condemned[rec->condemned_count++] : &rec->pods[ordinal - rec->first];
     *member = (struct member){
         .item = pod->item,
-        .number = number,
-        .revision = keep(plan, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
-        .is_unplaced = tt_view_str(pod, "spec.nodeName").len == 0,
-        .is_ending = tt_view_is_deleting(pod),
-        .has_ended = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed"),
+        .ordinal = ordinal,
+        .revision = copy_str(rec, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
+        .is_unscheduled = tt_view_str(pod, "spec.nodeName").len == 0,
+        .is_deleting = tt_view_is_deleting(pod),
+        .is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed"),
         .is_ready = tt_view_condition_true(pod, "Ready", NULL),
-        .is_available = pod_is_available(pod, tt_view_i64(&plan->set, "spec.minReadySeconds", 0),
-                                         plan->pass->now_ms, &wait_ms)};
+        .is_available = pod_is_available(pod, tt_view_i64(&rec->set, "spec.minReadySeconds", 0),
+                                         rec->pass->now_ms, &wait_ms)};
     if (wait_ms > 0 &&
-        (plan->pass->requeue_after_ms == 0 || wait_ms < plan->pass->requeue_after_ms)) {
-        plan->pass->requeue_after_ms = wait_ms;
+        (rec->pass->requeue_after_ms == 0 || wait_ms < rec->pass->requeue_after_ms)) {
+        rec->pass->requeue_after_ms = wait_ms;
     }
     return TT_OK;
 }
 
-static int see_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct statefulset_plan *plan = ctx;
+    struct statefulset_pass *rec = ctx;
     struct tt_str kind, name, uid;
-    int64_t number = number_of(plan, pod->ref.name);
+    int64_t ordinal = ordinal_of(rec, pod->ref.name);
     bool owned = tt_view_controller(pod, &kind, &name, &uid);
-    bool matches = number >= 0 && tt_label_selector_imatch(
-                                      plan->selector, tt_json_get(pod->root, "metadata.labels"));
-    if (owned && !tt_str_eq(uid, tt_view_uid(&plan->set))) {
+    bool matches = ordinal >= 0 && tt_label_selector_imatch(
+                                      rec->selector, tt_json_get(pod->root, "metadata.labels"));
+    if (owned && !tt_str_eq(uid, tt_view_uid(&rec->set))) {
         return TT_OK;
     }
-    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(plan->pass)) {
-        plan->moved = true;
-        return owned ? release_owned(plan->pass, &plan->set, pod, err)
-                     : adopt_orphan(plan->pass, &plan->set, pod, err);
+    if (owned != matches && !tt_view_is_deleting(pod) && !tt_pass_is_full(rec->pass)) {
+        rec->owners_changed = true;
+        return owned ? release_owned(rec->pass, &rec->set, pod, err)
+                     : adopt_orphan(rec->pass, &rec->set, pod, err);
     }
-    return owned && matches ? remember(plan, pod, number, err) : TT_OK;
+    return owned && matches ? add_member(rec, pod, ordinal, err) : TT_OK;
 }
 
 /* ---- creating a pod ---- */
 
 /* Returns the claim name, such as "data-web-0" for template "data" and pod "web-0", or NULL if the
  * arena is full. */
-static const char *claim_name(const struct statefulset_plan *plan, yyjson_val *template,
+static const char *claim_name(const struct statefulset_pass *rec, yyjson_val *template,
                               struct tt_str pod_name)
 {
-    return tt_arena_printf(plan->pass->arena, "%.*s-%.*s",
+    return tt_arena_printf(rec->pass->arena, "%.*s-%.*s",
                            TT_STR_ARG(tt_json_get_str(template, "metadata.name")),
                            TT_STR_ARG(pod_name));
 }
 
-static int create_claim(const struct statefulset_plan *plan, yyjson_val *template, const char *name,
+static int create_claim(const struct statefulset_pass *rec, yyjson_val *template, const char *name,
                         struct tt_err *err)
 {
     const struct tt_kind *kind =
-        tt_kinds_kind(plan->pass->kinds, TT_STR("v1"), TT_STR("PersistentVolumeClaim"));
-    yyjson_mut_doc *doc = tt_json_new(plan->pass->arena);
+        tt_kinds_kind(rec->pass->kinds, TT_STR("v1"), TT_STR("PersistentVolumeClaim"));
+    yyjson_mut_doc *doc = tt_json_new(rec->pass->arena);
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: {name: %, labels: %?, annotations: %?}, spec: %}",
                       TT_IN(name), TT_IN(tt_json_get(template, "metadata.labels")),
@@ -144,15 +144,15 @@ static int create_claim(const struct statefulset_plan *plan, yyjson_val *templat
     if (ok) {
         yyjson_mut_doc_set_root(doc, root);
     }
-    yyjson_obj_foreach(tt_json_get(plan->set.root, "spec.selector.matchLabels"), i, n, key, value)
+    yyjson_obj_foreach(tt_json_get(rec->set.root, "spec.selector.matchLabels"), i, n, key, value)
     {
-        ok = ok && put_mark(doc, "labels", yyjson_get_str(key), tt_json_str_of(value));
+        ok = ok && put_metadata_entry(doc, "labels", yyjson_get_str(key), tt_json_str_of(value));
     }
-    ok = ok && retention_begin(&plan->retention, doc);
-    int r = ok ? tt_pass_create(plan->pass, kind, plan->set.ref.ns, doc, err)
+    ok = ok && retention_init_claim(&rec->retention, doc);
+    int r = ok ? tt_pass_create(rec->pass, kind, rec->set.ref.ns, doc, err)
                : TT_FAIL(err, TT_ETOOLARGE, "create claim: memory limit exceeded");
     if (r != TT_OK && r != TT_EBUSY) {
-        tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
+        tt_pass_event(rec->pass, &rec->set, TT_EVENT_WARNING, "FailedCreate",
                       "Error creating claim %s: %s", name, tt_err_cause(err));
     }
     return r;
@@ -160,29 +160,29 @@ static int create_claim(const struct statefulset_plan *plan, yyjson_val *templat
 
 /* Creates a pod's missing claims. Claims outlive the pod and are reused by its successor. Clears
  * *ret_ready while one is being deleted; it is recreated afterwards. */
-static int settle_claims(struct statefulset_plan *plan, struct tt_str pod_name, bool *ret_ready,
+static int ensure_claims(struct statefulset_pass *rec, struct tt_str pod_name, bool *ret_ready,
                          struct tt_err *err)
 {
     yyjson_val *template;
     size_t i, n;
     int r = TT_OK;
     *ret_ready = true;
-    yyjson_arr_foreach(tt_json_get(plan->set.root, "spec.volumeClaimTemplates"), i, n, template)
+    yyjson_arr_foreach(tt_json_get(rec->set.root, "spec.volumeClaimTemplates"), i, n, template)
     {
-        const char *name = claim_name(plan, template, pod_name);
+        const char *name = claim_name(rec, template, pod_name);
         const struct tt_object_ref ref = {.resource = TT_STR("persistentvolumeclaims"),
-                                          .ns = plan->set.ref.ns,
+                                          .ns = rec->set.ref.ns,
                                           .name = tt_str_c(name != NULL ? name : "")};
         struct tt_view claim = {.item = NULL};
         if (r == TT_OK) {
-            r = name != NULL ? tt_pass_get(plan->pass, &ref, &claim, err)
+            r = name != NULL ? tt_pass_get(rec->pass, &ref, &claim, err)
                              : TT_FAIL(err, TT_ETOOLARGE, "build claim name: memory limit exceeded");
         }
         if (r == TT_OK && claim.item == NULL) {
-            r = create_claim(plan, template, name, err);
+            r = create_claim(rec, template, name, err);
         } else if (r == TT_OK && tt_view_is_deleting(&claim)) {
             *ret_ready = false;
-            plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
+            rec->pass->requeue_after_ms = RETRY_MS;
         }
     }
     return r;
@@ -200,7 +200,7 @@ static void drop_volume(yyjson_mut_val *volumes, struct tt_str name)
 }
 
 /* Adds a volume for each claim template, replacing any volume of the same name. */
-static bool add_claims(const struct statefulset_plan *plan, yyjson_mut_doc *pod,
+static bool add_claims(const struct statefulset_pass *rec, yyjson_mut_doc *pod,
                        struct tt_str pod_name)
 {
     yyjson_mut_val *root = yyjson_mut_doc_get_root(pod);
@@ -208,10 +208,10 @@ static bool add_claims(const struct statefulset_plan *plan, yyjson_mut_doc *pod,
     yyjson_val *claim;
     size_t i, n;
     bool ok = true;
-    yyjson_arr_foreach(tt_json_get(plan->set.root, "spec.volumeClaimTemplates"), i, n, claim)
+    yyjson_arr_foreach(tt_json_get(rec->set.root, "spec.volumeClaimTemplates"), i, n, claim)
     {
         struct tt_str name = tt_json_get_str(claim, "metadata.name");
-        const char *own = claim_name(plan, claim, pod_name);
+        const char *own = claim_name(rec, claim, pod_name);
         if (volumes == NULL) {
             volumes = yyjson_mut_arr(pod);
             ok = ok && tt_json_set(pod, root, "spec.volumes", volumes);
@@ -226,63 +226,63 @@ static bool add_claims(const struct statefulset_plan *plan, yyjson_mut_doc *pod,
 }
 
 /* Returns the revision for a new pod: the current one below the partition, otherwise the newest. */
-static const struct revision *revision_for(const struct statefulset_plan *plan, int64_t number)
+static const struct revision *revision_for(const struct statefulset_pass *rec, int64_t ordinal)
 {
     const struct revision *old =
-        revisions_find(&plan->revisions, tt_view_str(&plan->set, "status.currentRevision"));
-    int64_t partition = tt_view_i64(&plan->set, "spec.updateStrategy.rollingUpdate.partition", 0);
+        revisions_find(&rec->revisions, tt_view_str(&rec->set, "status.currentRevision"));
+    int64_t partition = tt_view_i64(&rec->set, "spec.updateStrategy.rollingUpdate.partition", 0);
     bool is_rolling =
-        tt_str_eq_c(tt_view_str(&plan->set, "spec.updateStrategy.type"), "RollingUpdate");
-    return is_rolling && old != NULL && number - plan->first < partition ? old
-                                                                         : &plan->revisions.newest;
+        tt_str_eq_c(tt_view_str(&rec->set, "spec.updateStrategy.type"), "RollingUpdate");
+    return is_rolling && old != NULL && ordinal - rec->first < partition ? old
+                                                                         : &rec->revisions.newest;
 }
 
-static int create(struct statefulset_plan *plan, int64_t number, struct tt_err *err)
+static int create(struct statefulset_pass *rec, int64_t ordinal, struct tt_err *err)
 {
-    const struct revision *revision = revision_for(plan, number);
-    yyjson_mut_doc *pod = pod_of_template(plan->pass, &plan->set, revision->template);
+    const struct revision *revision = revision_for(rec, ordinal);
+    yyjson_mut_doc *pod = pod_of_template(rec->pass, &rec->set, revision->template);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(pod);
-    char *name = tt_arena_printf(plan->pass->arena, "%.*s-%lld", TT_STR_ARG(plan->set.ref.name),
-                                 (long long)number);
-    struct tt_str service = tt_view_str(&plan->set, "spec.serviceName");
+    char *name = tt_arena_printf(rec->pass->arena, "%.*s-%lld", TT_STR_ARG(rec->set.ref.name),
+                                 (long long)ordinal);
+    struct tt_str service = tt_view_str(&rec->set, "spec.serviceName");
     if (root == NULL || name == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
     struct tt_str text = tt_str_c(name);
-    struct tt_str index = tt_str_skip(text, plan->set.ref.name.len + 1);
+    struct tt_str index = tt_str_skip(text, rec->set.ref.name.len + 1);
     bool ok =
         tt_json_set_str(pod, root, "metadata.name", text) &&
         tt_json_set_str(pod, root, "spec.hostname", text) &&
         (service.len == 0 || tt_json_set_str(pod, root, "spec.subdomain", service)) &&
-        put_mark(pod, "labels", POD_NAME, text) && put_mark(pod, "labels", POD_INDEX, index) &&
-        put_mark(pod, "labels", REVISION_LABEL, revision->name) && add_claims(plan, pod, text);
-    return ok ? pod_create(plan->pass, &plan->set, pod, err)
+        put_metadata_entry(pod, "labels", POD_NAME, text) && put_metadata_entry(pod, "labels", POD_INDEX, index) &&
+        put_metadata_entry(pod, "labels", REVISION_LABEL, revision->name) && add_claims(rec, pod, text);
+    return ok ? pod_create(rec->pass, &rec->set, pod, err)
               : TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
 }
 
 /* Creates a pod and its claims, unless a pod that the set does not own has the name. */
-static int create_if_free(struct statefulset_plan *plan, int64_t number, struct tt_err *err)
+static int create_if_free(struct statefulset_pass *rec, int64_t ordinal, struct tt_err *err)
 {
-    char *name = tt_arena_printf(plan->pass->arena, "%.*s-%lld", TT_STR_ARG(plan->set.ref.name),
-                                 (long long)number);
+    char *name = tt_arena_printf(rec->pass->arena, "%.*s-%lld", TT_STR_ARG(rec->set.ref.name),
+                                 (long long)ordinal);
     const struct tt_object_ref ref = {.resource = TT_STR("pods"),
-                                      .ns = plan->set.ref.ns,
+                                      .ns = rec->set.ref.ns,
                                       .name = tt_str_c(name != NULL ? name : "")};
     struct tt_view other;
     bool has_claims = false;
-    int r = name != NULL ? tt_pass_get(plan->pass, &ref, &other, err)
+    int r = name != NULL ? tt_pass_get(rec->pass, &ref, &other, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "build pod name: memory limit exceeded");
     if (r == TT_OK && other.item != NULL) {
-        tt_pass_event(plan->pass, &plan->set, TT_EVENT_WARNING, "FailedCreate",
+        tt_pass_event(rec->pass, &rec->set, TT_EVENT_WARNING, "FailedCreate",
                       "create Pod %s failed: a pod with this name exists and is not owned by the set",
                       name);
-        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
+        rec->pass->requeue_after_ms = RETRY_MS;
         return TT_OK;
     }
-    r = r == TT_OK ? settle_claims(plan, tt_str_c(name), &has_claims, err) : r;
-    r = r == TT_OK && has_claims ? create(plan, number, err) : r;
-    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event has been recorded */
-        plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
+    r = r == TT_OK ? ensure_claims(rec, tt_str_c(name), &has_claims, err) : r;
+    r = r == TT_OK && has_claims ? create(rec, ordinal, err) : r;
+    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) { /* an Event has been recorded */
+        rec->pass->requeue_after_ms = RETRY_MS;
         tt_err_init(err);
         return TT_OK;
     }
@@ -291,55 +291,55 @@ static int create_if_free(struct statefulset_plan *plan, int64_t number, struct 
 
 /* ---- scaling and updating ---- */
 
-static int end(struct statefulset_plan *plan, struct member *pod, struct tt_err *err)
+static int delete_pod(struct statefulset_pass *rec, struct member *pod, struct tt_err *err)
 {
-    plan->changes++;
-    pod->is_ending = true;
-    return pod_delete(plan->pass, &plan->set, pod->item, err);
+    rec->changes++;
+    pod->is_deleting = true;
+    return pod_delete(rec->pass, &rec->set, pod->item, err);
 }
 
-static bool is_well(const struct member *pod)
+static bool is_healthy(const struct member *pod)
 {
-    return pod->item != NULL && pod->is_available && !pod->is_ending && !pod->has_ended;
+    return pod->item != NULL && pod->is_available && !pod->is_deleting && !pod->is_finished;
 }
 
 /* Recreates claims that were deleted before their pod was scheduled, because the pod would wait for
  * them forever. */
-static int renew_claims(struct statefulset_plan *plan, const struct member *pod, struct tt_err *err)
+static int recreate_claims(struct statefulset_pass *rec, const struct member *pod, struct tt_err *err)
 {
-    const char *name = tt_arena_printf(plan->pass->arena, "%.*s-%lld",
-                                       TT_STR_ARG(plan->set.ref.name), (long long)pod->number);
+    const char *name = tt_arena_printf(rec->pass->arena, "%.*s-%lld",
+                                       TT_STR_ARG(rec->set.ref.name), (long long)pod->ordinal);
     bool ready;
-    if (yyjson_arr_size(tt_json_get(plan->set.root, "spec.volumeClaimTemplates")) == 0) {
+    if (yyjson_arr_size(tt_json_get(rec->set.root, "spec.volumeClaimTemplates")) == 0) {
         return TT_OK;
     }
-    plan->pass->requeue_after_ms = REFUSED_AGAIN_MS;
-    int r = name != NULL ? settle_claims(plan, tt_str_c(name), &ready, err)
+    rec->pass->requeue_after_ms = RETRY_MS;
+    int r = name != NULL ? ensure_claims(rec, tt_str_c(name), &ready, err)
                          : TT_FAIL(err, TT_ETOOLARGE, "build pod name: memory limit exceeded");
-    if (r == TT_EFORBIDDEN && !plan->pass->ns_is_ending) { /* an Event has been recorded */
+    if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) { /* an Event has been recorded */
         tt_err_init(err);
         return TT_OK;
     }
     return r;
 }
 
-static int fill(struct statefulset_plan *plan, struct tt_err *err)
+static int scale_up(struct statefulset_pass *rec, struct tt_err *err)
 {
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && !plan->waits && i < plan->pod_count; i++) {
-        struct member *pod = &plan->pods[i];
-        if (plan->changes == CHANGES_MAX) {
+    for (size_t i = 0; r == TT_OK && !rec->waits && i < rec->pod_count; i++) {
+        struct member *pod = &rec->pods[i];
+        if (rec->changes == CHANGES_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be created in the next pass");
         }
         if (pod->item == NULL) {
-            plan->changes++;
-            r = create_if_free(plan, plan->first + (int64_t)i, err);
-        } else if (pod->has_ended && !pod->is_ending) {
-            r = end(plan, pod, err);
-        } else if (pod->is_unplaced && !pod->is_ending) {
-            r = renew_claims(plan, pod, err);
+            rec->changes++;
+            r = create_if_free(rec, rec->first + (int64_t)i, err);
+        } else if (pod->is_finished && !pod->is_deleting) {
+            r = delete_pod(rec, pod, err);
+        } else if (pod->is_unscheduled && !pod->is_deleting) {
+            r = recreate_claims(rec, pod, err);
         }
-        plan->waits = plan->is_ordered && !is_well(pod);
+        rec->waits = rec->is_ordered && !is_healthy(pod);
     }
     return r;
 }
@@ -348,81 +348,81 @@ static int last_first(const void *left, const void *right)
 {
     const struct member *a = left;
     const struct member *b = right;
-    return (a->number < b->number) - (a->number > b->number);
+    return (a->ordinal < b->ordinal) - (a->ordinal > b->ordinal);
 }
 
 /* Reports whether an unhealthy condemned pod must wait because a lower condemned ordinal is also
  * unhealthy; the user may need to repair them together. */
-static bool has_to_stay(const struct statefulset_plan *plan, size_t at)
+static bool must_wait(const struct statefulset_pass *rec, size_t at)
 {
-    bool others_unwell = false;
-    for (size_t i = at + 1; i < plan->other_count; i++) {
-        others_unwell |= !is_well(&plan->others[i]);
+    bool lower_unhealthy = false;
+    for (size_t i = at + 1; i < rec->condemned_count; i++) {
+        lower_unhealthy |= !is_healthy(&rec->condemned[i]);
     }
-    return plan->is_ordered && !is_well(&plan->others[at]) && others_unwell;
+    return rec->is_ordered && !is_healthy(&rec->condemned[at]) && lower_unhealthy;
 }
 
-static int shrink(struct statefulset_plan *plan, struct tt_err *err)
+static int scale_down(struct statefulset_pass *rec, struct tt_err *err)
 {
     int r = TT_OK;
-    qsort(plan->others, plan->other_count, sizeof *plan->others, last_first);
-    for (size_t i = 0; r == TT_OK && !plan->waits && i < plan->other_count; i++) {
-        if (plan->changes == CHANGES_MAX) {
+    qsort(rec->condemned, rec->condemned_count, sizeof *rec->condemned, last_first);
+    for (size_t i = 0; r == TT_OK && !rec->waits && i < rec->condemned_count; i++) {
+        if (rec->changes == CHANGES_MAX) {
             return TT_FAIL(err, TT_EBUSY, "more pods will be deleted in the next pass");
         }
-        if (!plan->others[i].is_ending && !has_to_stay(plan, i)) {
-            r = end(plan, &plan->others[i], err);
+        if (!rec->condemned[i].is_deleting && !must_wait(rec, i)) {
+            r = delete_pod(rec, &rec->condemned[i], err);
         }
-        plan->waits = plan->is_ordered;
+        rec->waits = rec->is_ordered;
     }
     return r;
 }
 
 /* How many pods of old revisions a rolling update may delete. */
-struct renewals {
+struct update_budget {
     int64_t left;
     bool is_counted;  /* all unhealthy pods are already deducted from `left` */
-    bool spares_well; /* over the limit: only an unhealthy pod may be deleted */
+    bool unhealthy_only; /* over the limit: only an unhealthy pod may be deleted */
 };
 
 /* Computes the update budget. With a limit of 1, a pod is updated when all higher ordinals are
  * healthy. With a higher limit every unhealthy pod counts, but an unhealthy pod of an old revision
  * may always be replaced, because the update may be its fix. */
-static struct renewals count_renewals(const struct statefulset_plan *plan)
+static struct update_budget compute_budget(const struct statefulset_pass *rec)
 {
     yyjson_val *limit =
-        tt_json_get(plan->set.root, "spec.updateStrategy.rollingUpdate.maxUnavailable");
-    int64_t left = share_of(limit, (int64_t)plan->pod_count, false, 1);
+        tt_json_get(rec->set.root, "spec.updateStrategy.rollingUpdate.maxUnavailable");
+    int64_t left = int_or_percent(limit, (int64_t)rec->pod_count, false, 1);
     if (left <= 1) {
-        return (struct renewals){.left = 1};
+        return (struct update_budget){.left = 1};
     }
-    for (size_t i = 0; i < plan->pod_count; i++) {
-        left -= !is_well(&plan->pods[i]);
+    for (size_t i = 0; i < rec->pod_count; i++) {
+        left -= !is_healthy(&rec->pods[i]);
     }
-    return left > 0 ? (struct renewals){.left = left, .is_counted = true}
-                    : (struct renewals){.left = 1, .spares_well = true};
+    return left > 0 ? (struct update_budget){.left = left, .is_counted = true}
+                    : (struct update_budget){.left = 1, .unhealthy_only = true};
 }
 
 /* Deletes the pods of old revisions from the highest ordinal down, under either management
  * policy. */
-static int renew(struct statefulset_plan *plan, struct tt_err *err)
+static int rolling_update(struct statefulset_pass *rec, struct tt_err *err)
 {
-    int64_t from = tt_view_i64(&plan->set, "spec.updateStrategy.rollingUpdate.partition", 0);
-    struct renewals renewals = count_renewals(plan);
+    int64_t from = tt_view_i64(&rec->set, "spec.updateStrategy.rollingUpdate.partition", 0);
+    struct update_budget budget = compute_budget(rec);
     int r = TT_OK;
-    if (plan->waits ||
-        !tt_str_eq_c(tt_view_str(&plan->set, "spec.updateStrategy.type"), "RollingUpdate")) {
+    if (rec->waits ||
+        !tt_str_eq_c(tt_view_str(&rec->set, "spec.updateStrategy.type"), "RollingUpdate")) {
         return TT_OK;
     }
-    for (size_t i = plan->pod_count;
-         r == TT_OK && renewals.left > 0 && i-- > 0 && (int64_t)i >= from;) {
-        struct member *pod = &plan->pods[i];
-        bool was_well = is_well(pod);
-        if (pod->item != NULL && !pod->is_ending && !(was_well && renewals.spares_well) &&
-            !tt_str_eq(pod->revision, plan->revisions.newest.name)) {
-            r = end(plan, pod, err);
+    for (size_t i = rec->pod_count;
+         r == TT_OK && budget.left > 0 && i-- > 0 && (int64_t)i >= from;) {
+        struct member *pod = &rec->pods[i];
+        bool was_healthy = is_healthy(pod);
+        if (pod->item != NULL && !pod->is_deleting && !(was_healthy && budget.unhealthy_only) &&
+            !tt_str_eq(pod->revision, rec->revisions.newest.name)) {
+            r = delete_pod(rec, pod, err);
         }
-        renewals.left -= !is_well(pod) && (was_well || !renewals.is_counted);
+        budget.left -= !is_healthy(pod) && (was_healthy || !budget.is_counted);
     }
     return r;
 }
@@ -439,40 +439,40 @@ static void count(const struct member *pods, size_t size, struct tt_str old, str
 {
     for (size_t i = 0; i < size; i++) {
         const struct member *pod = &pods[i];
-        if (pod->item != NULL && !pod->has_ended) {
+        if (pod->item != NULL && !pod->is_finished) {
             counts->all++;
             counts->ready += pod->is_ready;
             counts->available += pod->is_available;
-            counts->old += !pod->is_ending && tt_str_eq(pod->revision, old);
-            counts->updated += !pod->is_ending && tt_str_eq(pod->revision, newest);
+            counts->old += !pod->is_deleting && tt_str_eq(pod->revision, old);
+            counts->updated += !pod->is_deleting && tt_str_eq(pod->revision, newest);
         }
     }
 }
 
-static int write_status(struct statefulset_plan *plan, struct tt_err *err)
+static int write_status(struct statefulset_pass *rec, struct tt_err *err)
 {
-    struct tt_str newest = plan->revisions.newest.name;
-    struct tt_str old = tt_view_str(&plan->set, "status.currentRevision");
+    struct tt_str newest = rec->revisions.newest.name;
+    struct tt_str old = tt_view_str(&rec->set, "status.currentRevision");
     struct counts counts = {.all = 0};
     struct tt_object object;
     old = old.len > 0 ? old : newest;
-    count(plan->pods, plan->pod_count, old, newest, &counts);
-    count(plan->others, plan->other_count, old, newest, &counts);
+    count(rec->pods, rec->pod_count, old, newest, &counts);
+    count(rec->condemned, rec->condemned_count, old, newest, &counts);
     bool is_rolling =
-        tt_str_eq_c(tt_view_str(&plan->set, "spec.updateStrategy.type"), "RollingUpdate");
+        tt_str_eq_c(tt_view_str(&rec->set, "spec.updateStrategy.type"), "RollingUpdate");
     if (is_rolling && counts.updated == counts.all && counts.ready == counts.all &&
-        counts.all == (int64_t)plan->pod_count) { /* the update is complete */
+        counts.all == (int64_t)rec->pod_count) { /* the update is complete */
         old = newest;
         counts.old = counts.updated;
     }
-    int r = tt_pass_edit(plan->pass, &plan->set, &object, err);
+    int r = tt_pass_edit(rec->pass, &rec->set, &object, err);
     if (r != TT_OK) {
         return r;
     }
     const struct {
         const char *name;
         int64_t count;
-    } fields[] = {{"observedGeneration", tt_view_i64(&plan->set, "metadata.generation", 0)},
+    } fields[] = {{"observedGeneration", tt_view_i64(&rec->set, "metadata.generation", 0)},
                   {"replicas", counts.all},
                   {"readyReplicas", counts.ready},
                   {"availableReplicas", counts.available},
@@ -486,7 +486,7 @@ static int write_status(struct statefulset_plan *plan, struct tt_err *err)
     for (size_t i = 0; ok && i < sizeof fields / sizeof fields[0]; i++) {
         ok = tt_json_put_i64(object.doc, status, tt_str_c(fields[i].name), fields[i].count);
     }
-    return ok ? tt_pass_update_status(plan->pass, &plan->set, &object, err)
+    return ok ? tt_pass_update_status(rec->pass, &rec->set, &object, err)
               : TT_FAIL(err, TT_ETOOLARGE, "write status: memory limit exceeded");
 }
 
@@ -494,75 +494,75 @@ static int write_status(struct statefulset_plan *plan, struct tt_err *err)
 
 static bool has_pods(void *ctx, const struct revision *revision)
 {
-    const struct statefulset_plan *plan = ctx;
-    bool found = tt_str_eq(tt_view_str(&plan->set, "status.currentRevision"), revision->name);
-    for (size_t i = 0; !found && i < plan->pod_count; i++) {
-        found = tt_str_eq(plan->pods[i].revision, revision->name);
+    const struct statefulset_pass *rec = ctx;
+    bool found = tt_str_eq(tt_view_str(&rec->set, "status.currentRevision"), revision->name);
+    for (size_t i = 0; !found && i < rec->pod_count; i++) {
+        found = tt_str_eq(rec->pods[i].revision, revision->name);
     }
     return found;
 }
 
-static int read_set(struct statefulset_plan *plan, struct tt_err *err)
+static int read_set(struct statefulset_pass *rec, struct tt_err *err)
 {
-    struct tt_arena *arena = plan->pass->arena;
-    int64_t replicas = tt_view_i64(&plan->set, "spec.replicas", 1);
+    struct tt_arena *arena = rec->pass->arena;
+    int64_t replicas = tt_view_i64(&rec->set, "spec.replicas", 1);
     if (replicas > REPLICAS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "a StatefulSet may have at most %d pods", REPLICAS_MAX);
     }
-    plan->pod_count = (size_t)replicas;
-    plan->first = tt_view_i64(&plan->set, "spec.ordinals.start", 0);
-    plan->is_ordered =
-        !tt_str_eq_c(tt_view_str(&plan->set, "spec.podManagementPolicy"), "Parallel");
-    plan->pods = tt_arena_alloc(arena, (plan->pod_count + 1) * sizeof *plan->pods);
-    plan->others = tt_arena_alloc(arena, REPLICAS_MAX * sizeof *plan->others);
-    if (plan->pods == NULL || plan->others == NULL) {
+    rec->pod_count = (size_t)replicas;
+    rec->first = tt_view_i64(&rec->set, "spec.ordinals.start", 0);
+    rec->is_ordered =
+        !tt_str_eq_c(tt_view_str(&rec->set, "spec.podManagementPolicy"), "Parallel");
+    rec->pods = tt_arena_alloc(arena, (rec->pod_count + 1) * sizeof *rec->pods);
+    rec->condemned = tt_arena_alloc(arena, REPLICAS_MAX * sizeof *rec->condemned);
+    if (rec->pods == NULL || rec->condemned == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "track %lld pods: memory limit exceeded", (long long)replicas);
     }
-    memset(plan->pods, 0, (plan->pod_count + 1) * sizeof *plan->pods);
-    retention_init(&plan->retention, plan->pass, &plan->set);
-    return tt_label_selector_ifrom(arena, tt_json_get(plan->set.root, "spec.selector"),
-                                   &plan->selector, err);
+    memset(rec->pods, 0, (rec->pod_count + 1) * sizeof *rec->pods);
+    retention_init(&rec->retention, rec->pass, &rec->set);
+    return tt_label_selector_ifrom(arena, tt_json_get(rec->set.root, "spec.selector"),
+                                   &rec->selector, err);
 }
 
-static int run(const struct tt_controller *self, struct statefulset_plan *plan, struct tt_err *err)
+static int sync_set(const struct tt_controller *self, struct statefulset_pass *rec, struct tt_err *err)
 {
-    int r = tt_controller_each_owned(self, plan->pass, &plan->set, see_pod, plan, err);
-    if (r == TT_OK && plan->moved) { /* a pass writes each key only once */
-        r = tt_pass_rely(plan->pass, &plan->set, err);
+    int r = tt_controller_each_owned(self, rec->pass, &rec->set, claim_pod, rec, err);
+    if (r == TT_OK && rec->owners_changed) { /* a pass writes each key only once */
+        r = tt_pass_rely(rec->pass, &rec->set, err);
         return r != TT_OK ? r : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
     }
     if (r == TT_OK) {
-        r = revisions_settle(plan->pass, &plan->set, has_pods, plan, &plan->revisions, err);
+        r = revisions_reconcile(rec->pass, &rec->set, has_pods, rec, &rec->revisions, err);
     }
     if (r == TT_OK) {
-        r = retention_settle(&plan->retention, err);
+        r = retention_reconcile(&rec->retention, err);
     }
     if (r == TT_OK) {
-        r = fill(plan, err);
+        r = scale_up(rec, err);
     }
     if (r == TT_OK) {
-        r = shrink(plan, err);
+        r = scale_down(rec, err);
     }
     if (r == TT_OK) {
-        r = renew(plan, err);
+        r = rolling_update(rec, err);
     }
     if (r != TT_OK && r != TT_EBUSY) {
         return r;
     }
-    int status = write_status(plan, err);
+    int status = write_status(rec, err);
     return status != TT_OK ? status : r;
 }
 
 static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
                          const struct tt_view *view, struct tt_err *err)
 {
-    struct statefulset_plan *plan = tt_arena_alloc(pass->arena, sizeof *plan);
-    if (plan == NULL) {
+    struct statefulset_pass *rec = tt_arena_alloc(pass->arena, sizeof *rec);
+    if (rec == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "reconcile StatefulSet: memory limit exceeded");
     }
-    *plan = (struct statefulset_plan){.pass = pass, .set = *view};
-    int r = read_set(plan, err);
-    return r == TT_OK ? run(self, plan, err) : r;
+    *rec = (struct statefulset_pass){.pass = pass, .set = *view};
+    int r = read_set(rec, err);
+    return r == TT_OK ? sync_set(self, rec, err) : r;
 }
 
 static const struct tt_controller declaration = {

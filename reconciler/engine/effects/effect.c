@@ -113,11 +113,11 @@ static int freeze(struct tt_pass *pass, yyjson_mut_val *request, yyjson_val **re
 int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                     const struct tt_effect *effect, struct tt_err *err)
 {
-    struct tt_effect_row was;
+    struct tt_effect_row previous;
     struct tt_str id = TT_STR_NONE;
     char token[TT_UUID_TEXT_SIZE];
-    int r = tt_effect_get(pass, about, effect->name, &was, err);
-    TT_ASSERT(r != TT_OK || was.state != TT_EFFECT_OPEN);
+    int r = tt_effect_get(pass, about, effect->name, &previous, err);
+    TT_ASSERT(r != TT_OK || previous.state != TT_EFFECT_OPEN);
     TT_ASSERT(pass->controller != NULL && pass->key.len > 0);
     struct tt_effect_row row = {.state = TT_EFFECT_OPEN,
                                 .class = tt_str_c(effect->class),
@@ -130,9 +130,9 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     if (r == TT_OK) {
         r = freeze(pass, effect->request, &row.request, err);
     }
-    if (was.state == TT_EFFECT_DONE && was.code != TT_OK &&
-        yyjson_equals(was.request, row.request)) {
-        row.failures = was.failures < FAILURES_MAX ? was.failures + 1 : FAILURES_MAX;
+    if (previous.state == TT_EFFECT_DONE && previous.code != TT_OK &&
+        yyjson_equals(previous.request, row.request)) {
+        row.failures = previous.failures < FAILURES_MAX ? previous.failures + 1 : FAILURES_MAX;
     }
     if (r == TT_OK) {
         r = row_id(pass, about, effect->name, &id, err);
@@ -146,12 +146,12 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
 }
 
-uint64_t tt_effect_pause_ms(const struct tt_effect_row *row, uint64_t first_ms)
+uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms)
 {
     return first_ms << (row->failures < FAILURES_MAX ? row->failures : FAILURES_MAX);
 }
 
-int tt_effect_forget(struct tt_pass *pass, const struct tt_view *about, const char *name,
+int tt_effect_remove(struct tt_pass *pass, const struct tt_view *about, const char *name,
                      struct tt_err *err)
 {
     struct tt_str id = TT_STR_NONE;
@@ -159,7 +159,7 @@ int tt_effect_forget(struct tt_pass *pass, const struct tt_view *about, const ch
     return r != TT_OK ? r : tt_pass_remove_row(pass, TT_STR(TT_EFFECT_TABLE), id, err);
 }
 
-int tt_effect_forget_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err)
+int tt_effect_remove_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf end;
@@ -181,7 +181,7 @@ int tt_effect_forget_all(struct tt_pass *pass, struct tt_str uid, struct tt_err 
     return r;
 }
 
-bool tt_effect_about(struct tt_str key, struct tt_str *ret_uid)
+bool tt_effect_key_uid(struct tt_str key, struct tt_str *ret_uid)
 {
     struct tt_str prefix = TT_STR("t/" TT_EFFECT_TABLE "/");
     if (!tt_str_starts(key, prefix)) {

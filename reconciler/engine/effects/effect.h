@@ -63,15 +63,15 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                     const struct tt_effect *effect, struct tt_err *err) TT_MUST_USE;
 /* Returns the backoff after a failure: first_ms, doubled for each earlier failure, up to 32 times
  * first_ms. */
-uint64_t tt_effect_pause_ms(const struct tt_effect_row *row, uint64_t first_ms);
+uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms);
 /* Removes the effect's row, if it exists. An open effect is cancelled, but work that it has started
  * may still complete. */
-int tt_effect_forget(struct tt_pass *pass, const struct tt_view *about, const char *name,
+int tt_effect_remove(struct tt_pass *pass, const struct tt_view *about, const char *name,
                      struct tt_err *err) TT_MUST_USE;
 /* Removes all effects of the deleted object with this uid. */
-int tt_effect_forget_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err) TT_MUST_USE;
+int tt_effect_remove_all(struct tt_pass *pass, struct tt_str uid, struct tt_err *err) TT_MUST_USE;
 /* Extracts the object's uid from the key of an effect row. Returns false for any other key. */
-bool tt_effect_about(struct tt_str key, struct tt_str *ret_uid);
+bool tt_effect_key_uid(struct tt_str key, struct tt_str *ret_uid);
 
 /* Parses an item of the effects table in the arena. Returns false if it is unreadable. Used by the
  * engine and the effect dispatcher. */

@@ -47,7 +47,7 @@ int tt_effect_secret(struct tt_effect_call *call, struct tt_str ns, struct tt_st
 
 /* ---- encrypted effector state ---- */
 
-enum { REMEMBERED_SIZE_MAX = TT_EFFECT_RESULT_SIZE_MAX };
+enum { STATE_SIZE_MAX = TT_EFFECT_RESULT_SIZE_MAX };
 
 int tt_effect_seal(struct tt_effect_call *call, struct tt_str plain, struct tt_str *ret_text,
                    struct tt_err *err)
@@ -55,7 +55,7 @@ int tt_effect_seal(struct tt_effect_call *call, struct tt_str plain, struct tt_s
     const struct tt_sealer *sealer = call->config->sealer;
     char key_id[TT_SEAL_KEY_ID_SIZE];
     TT_AUTO_BUF struct tt_buf sealed;
-    tt_buf_init(&sealed, REMEMBERED_SIZE_MAX);
+    tt_buf_init(&sealed, STATE_SIZE_MAX);
     if (sealer == NULL) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "the servers have no encryption key for secrets");
     }

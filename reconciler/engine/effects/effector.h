@@ -33,7 +33,7 @@ struct tt_effect_call {
 };
 
 /* The request that previews a change to an object. */
-struct tt_effect_question {
+struct tt_effect_preview_request {
     struct tt_arena *arena;  /* scratch memory; freed once the request is serialized */
     yyjson_mut_val *request; /* for `start`; must have no side effects; NULL: none */
     struct tt_str key; /* of the object's row, if any; decrypts its state */
@@ -44,7 +44,7 @@ struct tt_effect_question {
 struct tt_effector {
     const char *class;     /* static; matches tt_effect.class */
     uint32_t running_max;  /* concurrent calls */
-    uint32_t share_max;    /* concurrent calls per namespace */
+    uint32_t namespace_max;    /* concurrent calls per namespace */
     uint32_t starts_per_s; /* rate limit */
     struct tt_loop *loop;  /* set by the dispatcher before `open`; valid until `close` returns */
     /* Acquires resources on the loop before the first call. */
@@ -54,11 +54,11 @@ struct tt_effector {
     /* Cancels a call after a timeout or loss of leadership. The call must end soon, with
      * TT_ETIMEOUT if the effect may have happened. */
     void (*cancel)(struct tt_effector *self, struct tt_effect_call *call);
-    const char *foresees; /* API group whose changes it can preview; NULL: none */
+    const char *preview_group; /* API group whose changes it can preview; NULL: none */
     /* Builds the preview request for an object of preview_group that is about to be written. Any
      * thread may call it. */
-    int (*foresee)(struct tt_effector *self, const struct tt_forecast_subject *about,
-                   struct tt_effect_question *question, struct tt_err *err);
+    int (*prepare_preview)(struct tt_effector *self, const struct tt_preview_subject *about,
+                   struct tt_effect_preview_request *request, struct tt_err *err);
     void (*close)(struct tt_effector *self); /* after the last call; closes its loop handles */
     void (*free)(struct tt_effector *self);  /* after the loop has ended; NULL: tt_free(self) */
 };

@@ -42,13 +42,13 @@ enum run_state { WAITING, CLAIMING, CONFIRMING, RUNNING, RECORDING, DELAYED, END
 
 struct class_lane {
     struct tt_effector *effector; /* owned */
-    struct lane turns;            /* its queued and running runs */
+    struct lane queue;            /* its queued and running runs */
     uint64_t next_start_ms;       /* monotonic; earliest start of the next call */
 };
 
 struct run {
     struct tt_list link;          /* in effects->runs */
-    struct lane_entry turn;       /* queued in WAITING; running from CLAIMING to RUNNING */
+    struct lane_entry entry;       /* queued in WAITING; running from CLAIMING to RUNNING */
     struct tt_sm sm;              /* enum run_state */
     struct tt_effects *effects;   /* borrowed */
     struct class_lane *lane;      /* borrowed; NULL: no effector for this class */
@@ -84,14 +84,14 @@ struct tt_effects {
     struct tt_timer tick;       /* runs while there is work */
     bool is_ticking;            /* `tick` is started */
     atomic_size_t running;      /* running calls, for other threads */
-    struct questions questions;
+    struct preview_runner previews;
 };
 
 /* Checks the invariant that a run holds a slot of its lane exactly from CLAIMING to RUNNING. */
-static bool run_is_sane(const struct tt_sm *sm, uint32_t state)
+static bool run_is_valid(const struct tt_sm *sm, uint32_t state)
 {
     const struct run *run = TT_CONTAINER_OF(sm, const struct run, sm);
-    return run->lane == NULL || run->turn.is_running == (state > WAITING && state < RECORDING);
+    return run->lane == NULL || run->entry.is_running == (state > WAITING && state < RECORDING);
 }
 
 #define TO(state) TT_SM_BIT(state)
@@ -104,7 +104,7 @@ static const struct tt_sm_state run_states[] = {
     [DELAYED] = {"delayed", TO(RECORDING) | TO(ENDED), false},
     [ENDED] = {"ended", 0, true},
 };
-static const struct tt_sm_def run_def = {"effect", run_states, 7, run_is_sane};
+static const struct tt_sm_def run_def = {"effect", run_states, 7, run_is_valid};
 
 static void offer(struct tt_effects *effects, struct tt_str key);
 static void pump(struct tt_effects *effects, struct class_lane *lane);
@@ -115,7 +115,7 @@ static uint64_t now_ms(const struct tt_effects *effects)
     return tt_clock_ms(effects->config.clock);
 }
 
-static bool is_ours(const struct run *run)
+static bool is_current_term(const struct run *run)
 {
     return run->term == run->effects->term;
 }
@@ -142,7 +142,7 @@ static void end(struct run *run)
     struct tt_effects *effects = run->effects;
     char *key = run->is_offered_again ? tt_str_xdup(run->key) : NULL;
     if (run->lane != NULL) {
-        lane_quit(&run->turn);
+        lane_leave(&run->entry);
     }
     tt_sm_move(&run->sm, ENDED);
     tt_sm_fini(&run->sm);
@@ -210,7 +210,7 @@ static bool is_final(int code)
 static void recorded(struct tt_propose_op *op)
 {
     struct run *run = op->ctx;
-    if (op->code == TT_OK || is_final(op->code) || !is_ours(run)) {
+    if (op->code == TT_OK || is_final(op->code) || !is_current_term(run)) {
         end(run);
         return;
     }
@@ -237,12 +237,12 @@ static void call_ended(struct tt_msg *msg)
     struct run *run = TT_CONTAINER_OF(msg, struct run, ended);
     struct tt_effects *effects = run->effects;
     struct class_lane *lane = run->lane;
-    lane_ended(&run->turn);
+    lane_release(&run->entry);
     atomic_fetch_sub(&effects->running, 1);
     run->row.state = TT_EFFECT_DONE;
     run->row.code = run->code;
     run->row.message = run->message;
-    if (is_ours(run)) {
+    if (is_current_term(run)) {
         run->row.ended_ms = tt_clock_wall_ms(effects->config.clock);
         record(run);
     } else {
@@ -251,22 +251,22 @@ static void call_ended(struct tt_msg *msg)
     pump(effects, lane);
 }
 
-static void said(struct tt_effect_call *call, const struct tt_effect_end *how)
+static void on_call_done(struct tt_effect_call *call, const struct tt_effect_end *outcome)
 {
     struct run *run = TT_CONTAINER_OF(call, struct run, call);
     TT_ASSERT(tt_sm_state(&run->sm) == RUNNING);
     TT_ASSERT(!atomic_exchange(&run->is_ended, true)); /* tt_effect_done is called once */
-    bool fits = how->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
+    bool fits = outcome->result.len <= TT_EFFECT_RESULT_SIZE_MAX;
     struct tt_str message =
-        fits ? tt_str_head(how->message, MESSAGE_SIZE_MAX) : TT_STR("the result exceeds the size limit");
+        fits ? tt_str_head(outcome->message, MESSAGE_SIZE_MAX) : TT_STR("the result exceeds the size limit");
     char *copy = tt_arena_strndup(run->arena, message.ptr != NULL ? message.ptr : "", message.len);
-    run->code = fits ? how->code : TT_ETOOLARGE;
+    run->code = fits ? outcome->code : TT_ETOOLARGE;
     run->message = copy != NULL ? tt_str(copy, message.len) : TT_STR("");
     if (fits) {
-        tt_buf_str(&run->result, how->result);
+        tt_buf_str(&run->result, outcome->result);
     }
     run->ended.run = call_ended;
-    int r = tt_mailbox_post_answer(tt_loop_mailbox(run->effects->loop), &run->ended);
+    int r = tt_mailbox_post_response(tt_loop_mailbox(run->effects->loop), &run->ended);
     TT_ASSERT(r == TT_OK); /* the loop outlives running calls */
 }
 
@@ -281,7 +281,7 @@ static void start(struct run *run)
     run->call.arena = run->arena;
     run->call.config = &effects->config;
     run->call.key = run->key;
-    run->call.done = said;
+    run->call.done = on_call_done;
     atomic_fetch_add(&effects->running, 1);
     tt_loop_mark(effects->loop, run->lane->effector->class);
     run->lane->effector->start(run->lane->effector, &run->call);
@@ -300,19 +300,19 @@ static bool read_row(struct run *run)
 
 /* Queues the run. Thousands of large rows may be queued, so only the key is kept and the row is
  * read again later. */
-static void wait_for_turn(struct run *run)
+static void enqueue_run(struct run *run)
 {
     run->key = tt_map_key(run->effects->by_key, run->key);
     tt_arena_free(run->arena);
     run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    lane_wait(&run->turn);
+    lane_enqueue(&run->entry);
 }
 
-static void give_back(struct run *run)
+static void requeue_run(struct run *run)
 {
-    lane_ended(&run->turn);
-    if (is_ours(run)) {
-        wait_for_turn(run);
+    lane_release(&run->entry);
+    if (is_current_term(run)) {
+        enqueue_run(run);
         tt_sm_move(&run->sm, WAITING);
     } else {
         end(run);
@@ -328,8 +328,8 @@ static void confirmed(struct tt_read_op *op)
     struct tt_cluster_status status;
     effects->config.cluster->status(effects->config.cluster, &status);
     bool leads = status.state == TT_STATE_LEADER && status.term == run->term;
-    if (op->code != TT_OK || !is_ours(run) || !leads) {
-        give_back(run);
+    if (op->code != TT_OK || !is_current_term(run) || !leads) {
+        requeue_run(run);
         return;
     }
     TT_AUTO(tt_version) version = tt_store_version(effects->config.store);
@@ -348,20 +348,20 @@ static void confirm(struct run *run)
     run->read =
         (struct tt_read_op){.reply = tt_loop_mailbox(effects->loop), .done = confirmed, .ctx = run};
     if (effects->config.cluster->read_index(effects->config.cluster, &run->read) != TT_OK) {
-        give_back(run);
+        requeue_run(run);
     }
 }
 
 static void claimed(struct tt_propose_op *op)
 {
     struct run *run = op->ctx;
-    if (op->code == TT_OK && is_ours(run)) {
+    if (op->code == TT_OK && is_current_term(run)) {
         run->mod_revision = op->revision_last;
         confirm(run);
-    } else if (is_final(op->code) || !is_ours(run)) {
+    } else if (is_final(op->code) || !is_current_term(run)) {
         end(run);
     } else {
-        give_back(run); /* it may still commit; the retry reads the row again */
+        requeue_run(run); /* it may still commit; the retry reads the row again */
     }
 }
 
@@ -375,7 +375,7 @@ static void claim(struct run *run)
     run->row.term = run->term;
     run->row.is_repeated = true;
     if (put_row(run, claimed, &err) != TT_OK) {
-        give_back(run);
+        requeue_run(run);
     }
 }
 
@@ -384,16 +384,16 @@ static void pump(struct tt_effects *effects, struct class_lane *lane)
     uint64_t now = now_ms(effects);
     struct lane_entry *next;
     while (effects->term != 0 && now >= lane->next_start_ms &&
-           (next = lane_take(&lane->turns)) != NULL) {
-        struct run *run = TT_CONTAINER_OF(next, struct run, turn);
+           (next = lane_take(&lane->queue)) != NULL) {
+        struct run *run = TT_CONTAINER_OF(next, struct run, entry);
         if (!read_row(run)) {
             end(run);
             continue;
         }
-        uint64_t pause_ms = 1000 / lane->effector->starts_per_s;
+        uint64_t interval_ms = 1000 / lane->effector->starts_per_s;
         /* Starts that were allowed since the last tick may be used now. */
         lane->next_start_ms =
-            tt_u64_max(lane->next_start_ms, now - tt_u64_min(now, TICK_MS)) + pause_ms;
+            tt_u64_max(lane->next_start_ms, now - tt_u64_min(now, TICK_MS)) + interval_ms;
         if (run->row.term == run->term) {
             confirm(run);
         } else {
@@ -432,7 +432,7 @@ static struct run *new_run(struct tt_effects *effects, const struct tt_item *ite
 }
 
 /* Fails an effect whose class has no effector, so that its object does not wait forever. */
-static void refuse(struct run *run)
+static void reject_run(struct run *run)
 {
     char *text = tt_arena_printf(run->arena, "this server has no effector for class %.*s",
                                  TT_STR_ARG(run->row.class));
@@ -446,7 +446,7 @@ static void refuse(struct run *run)
 }
 
 /* Drops a run that exceeds the limits. The row stays in the store, and a later scan finds it. */
-static void put_off(struct run *run)
+static void defer_run(struct run *run)
 {
     run->effects->is_scan_due = true;
     keep_ticking(run->effects);
@@ -476,18 +476,18 @@ static void offer(struct tt_effects *effects, struct tt_str key)
     }
     run->lane = lane_of(effects, run->row.class);
     if (tt_map_count(effects->by_key) == RUNS_MAX ||
-        (run->lane != NULL && !lane_join(&run->lane->turns, &run->turn, namespace_of(run)))) {
-        put_off(run);
+        (run->lane != NULL && !lane_join(&run->lane->queue, &run->entry, namespace_of(run)))) {
+        defer_run(run);
         return;
     }
     int r = tt_map_set(effects->by_key, run->key, run, NULL);
     TT_ASSERT(r == TT_OK); /* the limit was checked above */
     tt_list_push_back(&effects->runs, &run->link);
     if (run->lane == NULL) {
-        refuse(run);
+        reject_run(run);
         return;
     }
-    wait_for_turn(run);
+    enqueue_run(run);
     tt_sm_init(&run->sm, &run_def, WAITING);
     keep_ticking(effects);
     pump(effects, run->lane);
@@ -521,7 +521,7 @@ static void scan(struct tt_effects *effects)
 
 /* ---- time ---- */
 
-static void look_after(struct run *run, uint64_t now)
+static void check_run(struct run *run, uint64_t now)
 {
     uint32_t state = tt_sm_state(&run->sm);
     bool is_called = state == RUNNING && !atomic_load(&run->is_ended);
@@ -545,7 +545,7 @@ static void on_tick(struct tt_timer *timer)
     struct tt_list *next;
     for (struct tt_list *at = effects->runs.next; at != &effects->runs; at = next) {
         next = at->next;
-        look_after(TT_CONTAINER_OF(at, struct run, link), now);
+        check_run(TT_CONTAINER_OF(at, struct run, link), now);
     }
     for (size_t i = 0; i < effects->config.effector_count; i++) {
         pump(effects, &effects->lanes[i]);
@@ -555,8 +555,8 @@ static void on_tick(struct tt_timer *timer)
         effects->next_scan_ms = now + SCAN_EVERY_MS;
         scan(effects);
     }
-    bool is_looking = effects->is_scan_due || effects->scanned.len > 0;
-    if (tt_list_empty(&effects->runs) && !is_looking && !effects->is_stopping) {
+    bool is_scanning = effects->is_scan_due || effects->scanned.len > 0;
+    if (tt_list_empty(&effects->runs) && !is_scanning && !effects->is_stopping) {
         tt_timer_stop(&effects->tick);
         effects->is_ticking = false;
     }
@@ -566,7 +566,7 @@ static void on_tick(struct tt_timer *timer)
 /* ---- leadership ---- */
 
 /* Ends the queued and delayed runs and cancels the running calls, after a change of leadership. */
-static void let_go(struct tt_effects *effects)
+static void release_runs(struct tt_effects *effects)
 {
     struct tt_list *next;
     for (struct tt_list *at = effects->runs.next; at != &effects->runs; at = next) {
@@ -582,31 +582,31 @@ static void let_go(struct tt_effects *effects)
     }
 }
 
-struct lead_msg {
+struct leadership_msg {
     struct tt_msg msg;          /* runs on_leadership, which frees it */
     struct tt_effects *effects; /* borrowed */
     uint64_t term;              /* 0: lost */
 };
 
-static void on_lead(struct tt_msg *msg)
+static void on_leadership(struct tt_msg *msg)
 {
-    struct lead_msg *lead = TT_CONTAINER_OF(msg, struct lead_msg, msg);
+    struct leadership_msg *lead = TT_CONTAINER_OF(msg, struct leadership_msg, msg);
     struct tt_effects *effects = lead->effects;
     effects->term = lead->term;
     tt_free(lead);
-    let_go(effects);
+    release_runs(effects);
     tt_buf_reset(&effects->scanned);
     effects->is_scan_due = effects->term != 0;
     keep_ticking(effects);
 }
 
-void tt_effects_lead(struct tt_effects *effects, uint64_t term)
+void tt_effects_set_term(struct tt_effects *effects, uint64_t term)
 {
-    struct lead_msg *lead = TT_NEW(struct lead_msg);
-    lead->msg.run = on_lead;
+    struct leadership_msg *lead = TT_NEW(struct leadership_msg);
+    lead->msg.run = on_leadership;
     lead->effects = effects;
     lead->term = term;
-    if (tt_mailbox_post_answer(tt_loop_mailbox(effects->loop), &lead->msg) != TT_OK) {
+    if (tt_mailbox_post_response(tt_loop_mailbox(effects->loop), &lead->msg) != TT_OK) {
         tt_free(lead); /* the dispatcher is stopping */
     }
 }
@@ -632,7 +632,7 @@ void tt_effects_offer(struct tt_effects *effects, struct tt_str key)
     offered->effects = effects;
     offered->key_size = key.len;
     memcpy(offered->key, key.ptr, key.len);
-    if (tt_mailbox_post_answer(tt_loop_mailbox(effects->loop), &offered->msg) != TT_OK) {
+    if (tt_mailbox_post_response(tt_loop_mailbox(effects->loop), &offered->msg) != TT_OK) {
         tt_free(offered); /* the dispatcher is stopping */
     }
 }
@@ -642,9 +642,9 @@ void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end
     call->done(call, end);
 }
 
-struct tt_forecaster *tt_effects_forecaster(struct tt_effects *effects)
+struct tt_previewer *tt_effects_previewer(struct tt_effects *effects)
 {
-    return &effects->questions.forecaster;
+    return &effects->previews.previewer;
 }
 
 size_t tt_effects_running(const struct tt_effects *effects)
@@ -658,7 +658,7 @@ static void loop_started(void *ctx)
 {
     struct tt_effects *effects = ctx;
     tt_timer_init(&effects->tick, effects->loop, on_tick);
-    questions_open(&effects->questions);
+    preview_runner_open(&effects->previews);
     for (size_t i = 0; i < effects->config.effector_count; i++) {
         struct tt_effector *effector = effects->lanes[i].effector;
         effector->loop = effects->loop;
@@ -673,12 +673,12 @@ static void loop_started(void *ctx)
 static void maybe_close(struct tt_effects *effects)
 {
     if (!effects->is_stopping || atomic_load(&effects->running) > 0 || !effects->is_ticking ||
-        !questions_are_done(&effects->questions)) {
+        !preview_runner_is_idle(&effects->previews)) {
         return;
     }
     effects->is_ticking = false;
     tt_timer_close(&effects->tick, NULL);
-    questions_close(&effects->questions);
+    preview_runner_close(&effects->previews);
     for (size_t i = 0; i < effects->config.effector_count; i++) {
         struct tt_effector *effector = effects->lanes[i].effector;
         if (effector->close != NULL) {
@@ -691,10 +691,10 @@ static void loop_stopping(void *ctx)
 {
     struct tt_effects *effects = ctx;
     effects->term = 0;
-    let_go(effects);
+    release_runs(effects);
     keep_ticking(effects);
     effects->is_stopping = true;
-    questions_stop(&effects->questions);
+    preview_runner_stop(&effects->previews);
     maybe_close(effects);
 }
 
@@ -710,7 +710,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
     for (size_t i = 0; i < config->effector_count; i++) {
         effects->lanes[i].effector = config->effectors[i];
         const struct tt_effector *effector = config->effectors[i];
-        lane_init(&effects->lanes[i].turns, LANE_MAX, effector->running_max, effector->share_max);
+        lane_init(&effects->lanes[i].queue, LANE_MAX, effector->running_max, effector->namespace_max);
     }
     const struct tt_loop_config loop = {.name = config->name,
                                         .mailbox_max = MAILBOX_MAX,
@@ -718,7 +718,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
                                         .on_stop = loop_stopping,
                                         .ctx = effects};
     effects->loop = tt_loop_new(&loop, err);
-    questions_init(&effects->questions, &effects->config, effects->loop);
+    preview_runner_init(&effects->previews, &effects->config, effects->loop);
     int r = effects->loop == NULL ? TT_EINTERNAL : tt_loop_start(effects->loop, err);
     if (r != TT_OK) {
         tt_effects_free(effects);
@@ -742,7 +742,7 @@ void tt_effects_free(struct tt_effects *effects)
         } else {
             tt_free(effector);
         }
-        lane_fini(&effects->lanes[i].turns);
+        lane_fini(&effects->lanes[i].queue);
     }
     tt_map_free(effects->by_key);
     tt_buf_fini(&effects->scanned);

@@ -35,13 +35,13 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
                    struct tt_err *err) TT_MUST_USE;
 void tt_effects_free(struct tt_effects *effects); /* accepts NULL */
 /* Notifies the dispatcher that this server leads in `term`, or no longer leads if term is 0. */
-void tt_effects_lead(struct tt_effects *effects, uint64_t term);
+void tt_effects_set_term(struct tt_effects *effects, uint64_t term);
 /* Notifies the dispatcher that an effect row changed in a published version. An open effect is
  * queued; the call of a deleted row is cancelled. */
 void tt_effects_offer(struct tt_effects *effects, struct tt_str key);
 /* Returns the previewer that the API uses for plans. It works on followers too and writes no
  * rows. */
-struct tt_forecaster *tt_effects_forecaster(struct tt_effects *effects);
+struct tt_previewer *tt_effects_previewer(struct tt_effects *effects);
 size_t tt_effects_running(const struct tt_effects *effects); /* running calls, for metrics */
 
 #endif

@@ -37,7 +37,7 @@ void lane_fini(struct lane *lane)
     tt_map_free(lane->shares);
 }
 
-static void settle(struct lane_share *share)
+static void update_ready(struct lane_share *share)
 {
     bool is_ready = !tt_list_empty(&share->waiting) && share->running < share->lane->share_max;
     if (!is_ready) {
@@ -68,30 +68,30 @@ bool lane_join(struct lane *lane, struct lane_entry *entry, struct tt_str ns)
     share->count++;
     lane->count++;
     *entry = (struct lane_entry){.share = share};
-    tt_list_init(&entry->place);
+    tt_list_init(&entry->link);
     return true;
 }
 
-void lane_quit(struct lane_entry *entry)
+void lane_leave(struct lane_entry *entry)
 {
     struct lane_share *share = entry->share;
     if (entry->is_running) {
-        lane_ended(entry);
+        lane_release(entry);
     }
-    tt_list_remove(&entry->place);
+    tt_list_remove(&entry->link);
     entry->share = NULL;
-    settle(share);
+    update_ready(share);
     share->lane->count--;
     if (--share->count == 0) {
         (void)tt_map_remove(share->lane->shares, tt_str_c(share->name)); /* frees it */
     }
 }
 
-void lane_wait(struct lane_entry *entry)
+void lane_enqueue(struct lane_entry *entry)
 {
-    TT_ASSERT(!entry->is_running && tt_list_empty(&entry->place));
-    tt_list_push_back(&entry->share->waiting, &entry->place);
-    settle(entry->share);
+    TT_ASSERT(!entry->is_running && tt_list_empty(&entry->link));
+    tt_list_push_back(&entry->share->waiting, &entry->link);
+    update_ready(entry->share);
 }
 
 struct lane_entry *lane_take(struct lane *lane)
@@ -103,19 +103,19 @@ struct lane_entry *lane_take(struct lane *lane)
     }
     struct lane_share *share = TT_CONTAINER_OF(link, struct lane_share, link);
     struct lane_entry *entry =
-        TT_CONTAINER_OF(tt_list_pop_front(&share->waiting), struct lane_entry, place);
+        TT_CONTAINER_OF(tt_list_pop_front(&share->waiting), struct lane_entry, link);
     entry->is_running = true;
     share->running++;
     lane->running++;
-    settle(share);
+    update_ready(share);
     return entry;
 }
 
-void lane_ended(struct lane_entry *entry)
+void lane_release(struct lane_entry *entry)
 {
     TT_ASSERT(entry->is_running);
     entry->is_running = false;
     entry->share->running--;
     entry->share->lane->running--;
-    settle(entry->share);
+    update_ready(entry->share);
 }

@@ -9,25 +9,25 @@
 
 enum {
     CALLS_MAX = 32,    /* concurrent */
-    USER_PART = 2,     /* one user gets half of the calls and previews */
-    ANSWER_MS = 20000, /* then a preview completes with partial results */
+    USER_DIVISOR = 2,     /* one user gets half of the calls and previews */
+    TIMEOUT_MS = 20000, /* then a preview completes with partial results */
     TICK_MS = 100,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
 };
 
-struct asked {
+struct job {
     struct tt_list link;           /* in runner->previews */
-    struct tt_forecast *forecast;  /* owned until it completes */
-    struct tt_forecast_part *next; /* next item to start; NULL: none left */
+    struct tt_preview *preview;  /* owned until it completes */
+    struct tt_preview_item *next; /* next item to start; NULL: none left */
     uint32_t call_count;           /* in progress */
     uint64_t deadline_ms;          /* monotonic */
 };
-struct question {
+struct preview_call {
     struct tt_list link;           /* in runner->calls */
-    struct questions *to;          /* borrowed */
-    struct asked *asked;           /* borrowed */
-    struct tt_forecast_part *part; /* borrowed */
+    struct preview_runner *runner;          /* borrowed */
+    struct job *job;           /* borrowed */
+    struct tt_preview_item *part; /* borrowed */
     struct tt_effect_call call;    /* lent to the effector */
     bool is_cancelled;             /* `cancel` was called */
     atomic_bool is_ended;          /* set by tt_effect_done, on any thread */
@@ -37,245 +37,245 @@ struct question {
     struct tt_msg ended;           /* posted by tt_effect_done */
 };
 
-static void go_on(struct questions *questions);
+static void go_on(struct preview_runner *runner);
 
 /* ---- completion ---- */
 
-static void answer(struct questions *questions, struct asked *asked)
+static void complete_job(struct preview_runner *runner, struct job *job)
 {
-    struct tt_forecast *forecast = asked->forecast;
-    tt_list_remove(&asked->link);
-    tt_free(asked);
-    atomic_fetch_sub(&questions->held, 1);
-    if (tt_list_empty(&questions->forecasts) && !questions->is_stopping) {
-        tt_timer_stop(&questions->tick);
+    struct tt_preview *preview = job->preview;
+    tt_list_remove(&job->link);
+    tt_free(job);
+    atomic_fetch_sub(&runner->held, 1);
+    if (tt_list_empty(&runner->previews) && !runner->is_stopping) {
+        tt_timer_stop(&runner->tick);
     }
-    if (tt_mailbox_post_answer(forecast->reply, &forecast->msg) != TT_OK) {
-        tt_forecast_free(forecast); /* the requester has stopped */
+    if (tt_mailbox_post_response(preview->reply, &preview->msg) != TT_OK) {
+        tt_preview_free(preview); /* the requester has stopped */
     }
 }
 
-static void on_answer(struct tt_msg *msg)
+static void on_complete(struct tt_msg *msg)
 {
-    struct tt_forecast *forecast = TT_CONTAINER_OF(msg, struct tt_forecast, msg);
-    forecast->done(forecast);
+    struct tt_preview *preview = TT_CONTAINER_OF(msg, struct tt_preview, msg);
+    preview->done(preview);
 }
 
 static void call_ended(struct tt_msg *msg)
 {
-    struct question *question = TT_CONTAINER_OF(msg, struct question, ended);
-    struct questions *questions = question->to;
-    struct tt_forecast_part *part = question->part;
+    struct preview_call *task = TT_CONTAINER_OF(msg, struct preview_call, ended);
+    struct preview_runner *runner = task->runner;
+    struct tt_preview_item *part = task->part;
     char *copy =
-        tt_arena_strndup(question->asked->forecast->arena, question->text, question->text_size);
-    part->is_answered = copy != NULL && !question->is_cancelled;
-    part->code = question->code;
-    part->text = tt_str(copy, copy != NULL ? question->text_size : 0);
-    question->asked->call_count--;
-    questions->call_count--;
-    tt_list_remove(&question->link);
-    tt_arena_free(question->call.arena);
-    tt_free(question->text);
-    tt_free(question);
-    go_on(questions);
+        tt_arena_strndup(task->job->preview->arena, task->text, task->text_size);
+    part->has_response = copy != NULL && !task->is_cancelled;
+    part->code = task->code;
+    part->text = tt_str(copy, copy != NULL ? task->text_size : 0);
+    task->job->call_count--;
+    runner->call_count--;
+    tt_list_remove(&task->link);
+    tt_arena_free(task->call.arena);
+    tt_free(task->text);
+    tt_free(task);
+    go_on(runner);
 }
 
-static void said(struct tt_effect_call *call, const struct tt_effect_end *end)
+static void on_call_done(struct tt_effect_call *call, const struct tt_effect_end *end)
 {
-    struct question *question = TT_CONTAINER_OF(call, struct question, call);
+    struct preview_call *task = TT_CONTAINER_OF(call, struct preview_call, call);
     struct tt_str text = end->code == TT_OK ? end->result : end->message;
-    TT_ASSERT(!atomic_exchange(&question->is_ended, true)); /* tt_effect_done is called once */
-    question->code = end->code;
-    question->text = tt_str_xdup(text);
-    question->text_size = text.len;
-    question->ended.run = call_ended;
-    int r = tt_mailbox_post_answer(tt_loop_mailbox(question->to->loop), &question->ended);
+    TT_ASSERT(!atomic_exchange(&task->is_ended, true)); /* tt_effect_done is called once */
+    task->code = end->code;
+    task->text = tt_str_xdup(text);
+    task->text_size = text.len;
+    task->ended.run = call_ended;
+    int r = tt_mailbox_post_response(tt_loop_mailbox(task->runner->loop), &task->ended);
     TT_ASSERT(r == TT_OK); /* the loop outlives running calls */
 }
 
 /* ---- calls ---- */
 
-static void begin(struct questions *questions, struct asked *asked)
+static void start_call(struct preview_runner *runner, struct job *job)
 {
-    struct tt_forecast_part *part = asked->next;
-    struct tt_effector *effector = part->who;
-    struct question *question = TT_NEW(struct question);
+    struct tt_preview_item *part = job->next;
+    struct tt_effector *effector = part->target;
+    struct preview_call *task = TT_NEW(struct preview_call);
     yyjson_doc *request = NULL;
-    asked->next = part->next;
-    asked->call_count++;
-    questions->call_count++;
-    question->to = questions;
-    question->asked = asked;
-    question->part = part;
-    question->call = (struct tt_effect_call){.token = TT_STR(""),
+    job->next = part->next;
+    job->call_count++;
+    runner->call_count++;
+    task->runner = runner;
+    task->job = job;
+    task->part = part;
+    task->call = (struct tt_effect_call){.token = TT_STR(""),
                                              .arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX),
-                                             .config = questions->config,
+                                             .config = runner->config,
                                              .key = part->key,
-                                             .done = said};
-    tt_list_push_back(&questions->calls, &question->link);
-    if (tt_json_read(question->call.arena, part->request, &request, NULL) != TT_OK) {
+                                             .done = on_call_done};
+    tt_list_push_back(&runner->calls, &task->link);
+    if (tt_json_read(task->call.arena, part->request, &request, NULL) != TT_OK) {
         const struct tt_effect_end end = {.code = TT_ETOOLARGE,
                                           .message = TT_STR("the object is too large to preview")};
-        said(&question->call, &end);
+        on_call_done(&task->call, &end);
         return;
     }
-    question->call.request = yyjson_doc_get_root(request);
-    tt_loop_mark(questions->loop, "forecast");
-    effector->start(effector, &question->call);
+    task->call.request = yyjson_doc_get_root(request);
+    tt_loop_mark(runner->loop, "forecast");
+    effector->start(effector, &task->call);
 }
 
 /* The work in progress for one user. */
-struct share {
-    uint32_t forecasts;
+struct usage {
+    uint32_t previews;
     uint32_t calls;
 };
 
-static struct share share_of(const struct questions *questions, struct tt_str user)
+static struct usage usage_of(const struct preview_runner *runner, struct tt_str user)
 {
-    struct share share = {0};
-    const struct tt_list *all = &questions->forecasts;
+    struct usage usage = {0};
+    const struct tt_list *all = &runner->previews;
     for (const struct tt_list *at = all->next; at != all; at = at->next) {
-        const struct asked *asked = TT_CONTAINER_OF(at, struct asked, link);
-        bool is_own = tt_str_eq(asked->forecast->user, user);
-        share.forecasts += is_own;
-        share.calls += is_own ? asked->call_count : 0;
+        const struct job *job = TT_CONTAINER_OF(at, struct job, link);
+        bool is_own = tt_str_eq(job->preview->user, user);
+        usage.previews += is_own;
+        usage.calls += is_own ? job->call_count : 0;
     }
-    return share;
+    return usage;
 }
 
 /* Starts as many calls as the limits allow and completes the finished previews. */
-static void go_on(struct questions *questions)
+static void go_on(struct preview_runner *runner)
 {
     struct tt_list *next;
-    for (struct tt_list *at = questions->forecasts.next; at != &questions->forecasts; at = next) {
-        struct asked *asked = TT_CONTAINER_OF(at, struct asked, link);
+    for (struct tt_list *at = runner->previews.next; at != &runner->previews; at = next) {
+        struct job *job = TT_CONTAINER_OF(at, struct job, link);
         next = at->next;
-        while (asked->next != NULL && questions->call_count < CALLS_MAX &&
-               share_of(questions, asked->forecast->user).calls < CALLS_MAX / USER_PART) {
-            begin(questions, asked);
+        while (job->next != NULL && runner->call_count < CALLS_MAX &&
+               usage_of(runner, job->preview->user).calls < CALLS_MAX / USER_DIVISOR) {
+            start_call(runner, job);
         }
-        if (asked->next == NULL && asked->call_count == 0) {
-            answer(questions, asked);
+        if (job->next == NULL && job->call_count == 0) {
+            complete_job(runner, job);
         }
     }
 }
 
 /* Skips the remaining items of overdue previews and cancels their running calls. */
-static void end_overdue(struct questions *questions, uint64_t now_ms)
+static void end_overdue(struct preview_runner *runner, uint64_t now_ms)
 {
     struct tt_list *next;
-    for (struct tt_list *at = questions->forecasts.next; at != &questions->forecasts;
+    for (struct tt_list *at = runner->previews.next; at != &runner->previews;
          at = at->next) {
-        struct asked *asked = TT_CONTAINER_OF(at, struct asked, link);
-        asked->next = now_ms < asked->deadline_ms ? asked->next : NULL;
+        struct job *job = TT_CONTAINER_OF(at, struct job, link);
+        job->next = now_ms < job->deadline_ms ? job->next : NULL;
     }
-    for (struct tt_list *at = questions->calls.next; at != &questions->calls; at = next) {
-        struct question *question = TT_CONTAINER_OF(at, struct question, link);
-        struct tt_effector *effector = question->part->who;
+    for (struct tt_list *at = runner->calls.next; at != &runner->calls; at = next) {
+        struct preview_call *task = TT_CONTAINER_OF(at, struct preview_call, link);
+        struct tt_effector *effector = task->part->target;
         next = at->next;
-        if (now_ms >= question->asked->deadline_ms && !question->is_cancelled &&
-            !atomic_load(&question->is_ended)) {
-            question->is_cancelled = true;
-            effector->cancel(effector, &question->call);
+        if (now_ms >= task->job->deadline_ms && !task->is_cancelled &&
+            !atomic_load(&task->is_ended)) {
+            task->is_cancelled = true;
+            effector->cancel(effector, &task->call);
         }
     }
 }
 
 static void on_tick(struct tt_timer *timer)
 {
-    struct questions *questions = TT_CONTAINER_OF(timer, struct questions, tick);
-    end_overdue(questions, tt_loop_now_ms(questions->loop));
-    go_on(questions);
+    struct preview_runner *runner = TT_CONTAINER_OF(timer, struct preview_runner, tick);
+    end_overdue(runner, tt_loop_now_ms(runner->loop));
+    go_on(runner);
 }
 
 /* ---- submission ---- */
 
-static void on_asked(struct tt_msg *msg)
+static void on_submitted(struct tt_msg *msg)
 {
-    struct tt_forecast *forecast = TT_CONTAINER_OF(msg, struct tt_forecast, msg);
-    struct questions *questions = forecast->taker;
-    struct asked *asked = TT_NEW(struct asked);
-    forecast->msg.run = on_answer;
-    forecast->is_refused =
-        share_of(questions, forecast->user).forecasts >= QUESTIONS_FORECASTS_MAX / USER_PART;
-    asked->forecast = forecast;
-    asked->next = questions->is_stopping || forecast->is_refused ? NULL : forecast->first;
-    asked->deadline_ms = tt_loop_now_ms(questions->loop) + ANSWER_MS;
-    tt_list_push_back(&questions->forecasts, &asked->link);
-    if (!questions->is_stopping) {
-        tt_timer_start(&questions->tick, TICK_MS, TICK_MS);
+    struct tt_preview *preview = TT_CONTAINER_OF(msg, struct tt_preview, msg);
+    struct preview_runner *runner = preview->handler;
+    struct job *job = TT_NEW(struct job);
+    preview->msg.run = on_complete;
+    preview->is_rejected =
+        usage_of(runner, preview->user).previews >= PREVIEWS_MAX / USER_DIVISOR;
+    job->preview = preview;
+    job->next = runner->is_stopping || preview->is_rejected ? NULL : preview->first;
+    job->deadline_ms = tt_loop_now_ms(runner->loop) + TIMEOUT_MS;
+    tt_list_push_back(&runner->previews, &job->link);
+    if (!runner->is_stopping) {
+        tt_timer_start(&runner->tick, TICK_MS, TICK_MS);
     }
-    go_on(questions);
+    go_on(runner);
 }
 
-static int ask(struct tt_forecaster *forecaster, struct tt_forecast *forecast)
+static int submit(struct tt_previewer *previewer, struct tt_preview *preview)
 {
-    struct questions *questions = TT_CONTAINER_OF(forecaster, struct questions, forecaster);
-    forecast->taker = questions;
-    forecast->msg.run = on_asked;
-    int r = atomic_fetch_add(&questions->held, 1) < QUESTIONS_FORECASTS_MAX
-                ? tt_mailbox_post(tt_loop_mailbox(questions->loop), &forecast->msg)
+    struct preview_runner *runner = TT_CONTAINER_OF(previewer, struct preview_runner, previewer);
+    preview->handler = runner;
+    preview->msg.run = on_submitted;
+    int r = atomic_fetch_add(&runner->held, 1) < PREVIEWS_MAX
+                ? tt_mailbox_post(tt_loop_mailbox(runner->loop), &preview->msg)
                 : TT_EBUSY;
     if (r != TT_OK) {
-        atomic_fetch_sub(&questions->held, 1);
+        atomic_fetch_sub(&runner->held, 1);
     }
     return r;
 }
 
 /* Serializes a request into a new preview item. The effectors' thread parses it when the call
  * starts. */
-static int keep(struct tt_forecast *forecast, const struct tt_effect_question *question,
-                struct tt_forecast_part **ret_part, struct tt_err *err)
+static int create_item(struct tt_preview *preview, const struct tt_effect_preview_request *input,
+                struct tt_preview_item **ret_part, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_EFFECT_REQUEST_SIZE_MAX);
-    tt_json_mut_write(&text, question->request);
-    struct tt_forecast_part *part = tt_arena_alloc(forecast->arena, sizeof *part);
-    char *request = tt_buf_ok(&text) ? tt_arena_strndup(forecast->arena, text.ptr, text.len) : NULL;
-    char *key = tt_arena_strndup(forecast->arena, question->key.ptr, question->key.len);
+    tt_json_mut_write(&text, input->request);
+    struct tt_preview_item *part = tt_arena_alloc(preview->arena, sizeof *part);
+    char *request = tt_buf_ok(&text) ? tt_arena_strndup(preview->arena, text.ptr, text.len) : NULL;
+    char *key = tt_arena_strndup(preview->arena, input->key.ptr, input->key.len);
     if (part == NULL || request == NULL || key == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the plan is too large to preview");
     }
-    *part = (struct tt_forecast_part){.key = tt_str(key, question->key.len),
+    *part = (struct tt_preview_item){.key = tt_str(key, input->key.len),
                                       .request = tt_str(request, text.len)};
     *ret_part = part;
     return TT_OK;
 }
 
-static void append(struct tt_forecast *forecast, struct tt_forecast_part *part)
+static void append(struct tt_preview *preview, struct tt_preview_item *part)
 {
-    if (forecast->last != NULL) {
-        forecast->last->next = part;
+    if (preview->last != NULL) {
+        preview->last->next = part;
     } else {
-        forecast->first = part;
+        preview->first = part;
     }
-    forecast->last = part;
+    preview->last = part;
 }
 
-static int add(struct tt_forecaster *forecaster, struct tt_forecast *forecast,
-               const struct tt_forecast_subject *about, struct tt_err *err)
+static int add(struct tt_previewer *previewer, struct tt_preview *preview,
+               const struct tt_preview_subject *about, struct tt_err *err)
 {
-    const struct questions *questions = TT_CONTAINER_OF(forecaster, struct questions, forecaster);
-    const struct tt_effects_config *config = questions->config;
+    const struct preview_runner *runner = TT_CONTAINER_OF(previewer, struct preview_runner, previewer);
+    const struct tt_effects_config *config = runner->config;
     for (size_t i = 0; i < config->effector_count; i++) {
         struct tt_effector *effector = config->effectors[i];
-        if (effector->foresees == NULL || !tt_str_eq_c(about->ref->group, effector->foresees)) {
+        if (effector->preview_group == NULL || !tt_str_eq_c(about->ref->group, effector->preview_group)) {
             continue;
         }
         TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-        struct tt_effect_question question = {.arena = arena, .key = TT_STR("")};
-        struct tt_forecast_part *part = NULL;
-        int r = effector->foresee(effector, about, &question, err);
-        if (r == TT_OK && question.request != NULL) {
-            r = keep(forecast, &question, &part, err);
+        struct tt_effect_preview_request input = {.arena = arena, .key = TT_STR("")};
+        struct tt_preview_item *part = NULL;
+        int r = effector->prepare_preview(effector, about, &input, err);
+        if (r == TT_OK && input.request != NULL) {
+            r = create_item(preview, &input, &part, err);
         }
         if (r != TT_OK) {
             return r;
         }
         if (part != NULL) {
-            part->who = effector;
+            part->target = effector;
             part->line = about->line;
-            append(forecast, part);
+            append(preview, part);
         }
     }
     return TT_OK;
@@ -283,34 +283,34 @@ static int add(struct tt_forecaster *forecaster, struct tt_forecast *forecast,
 
 /* ---- lifecycle ---- */
 
-void questions_init(struct questions *questions, const struct tt_effects_config *config,
+void preview_runner_init(struct preview_runner *runner, const struct tt_effects_config *config,
                     struct tt_loop *loop)
 {
-    *questions =
-        (struct questions){.forecaster = {.add = add, .ask = ask}, .config = config, .loop = loop};
-    tt_list_init(&questions->forecasts);
-    tt_list_init(&questions->calls);
+    *runner =
+        (struct preview_runner){.previewer = {.add = add, .submit = submit}, .config = config, .loop = loop};
+    tt_list_init(&runner->previews);
+    tt_list_init(&runner->calls);
 }
 
-void questions_open(struct questions *questions)
+void preview_runner_open(struct preview_runner *runner)
 {
-    tt_timer_init(&questions->tick, questions->loop, on_tick);
+    tt_timer_init(&runner->tick, runner->loop, on_tick);
 }
 
-void questions_stop(struct questions *questions)
+void preview_runner_stop(struct preview_runner *runner)
 {
-    questions->is_stopping = true;
-    end_overdue(questions, UINT64_MAX);
-    go_on(questions);
+    runner->is_stopping = true;
+    end_overdue(runner, UINT64_MAX);
+    go_on(runner);
 }
 
-bool questions_are_done(const struct questions *questions)
+bool preview_runner_is_idle(const struct preview_runner *runner)
 {
-    return tt_list_empty(&questions->forecasts);
+    return tt_list_empty(&runner->previews);
 }
 
-void questions_close(struct questions *questions)
+void preview_runner_close(struct preview_runner *runner)
 {
-    TT_ASSERT(questions_are_done(questions) && questions->call_count == 0);
-    tt_timer_close(&questions->tick, NULL);
+    TT_ASSERT(preview_runner_is_idle(runner) && runner->call_count == 0);
+    tt_timer_close(&runner->tick, NULL);
 }

@@ -10,13 +10,13 @@
 
 #include "reconciler/engine/effects/effector.h"
 
-enum { QUESTIONS_FORECASTS_MAX = 32 }; /* concurrent; each may hold a large plan for seconds */
+enum { PREVIEWS_MAX = 32 }; /* concurrent; each may hold a large plan for seconds */
 
-struct questions {
-    struct tt_forecaster forecaster;        /* the public interface */
+struct preview_runner {
+    struct tt_previewer previewer;        /* the public interface */
     const struct tt_effects_config *config; /* kept; provides the effectors */
     struct tt_loop *loop;                   /* kept; the effectors' loop */
-    struct tt_list forecasts;               /* previews in progress */
+    struct tt_list previews;               /* previews in progress */
     atomic_uint held;                       /* previews accepted and not yet returned */
     struct tt_list calls;                   /* effector calls in progress */
     uint32_t call_count;
@@ -24,11 +24,11 @@ struct questions {
     bool is_stopping;                       /* no new calls start */
 };
 /* Initializes the runner. Call it before the previewer is used. */
-void questions_init(struct questions *questions, const struct tt_effects_config *config,
+void preview_runner_init(struct preview_runner *runner, const struct tt_effects_config *config,
                     struct tt_loop *loop);
-void questions_open(struct questions *questions); /* on the running loop */
-void questions_stop(struct questions *questions); /* cancels all previews */
-bool questions_are_done(const struct questions *questions);
-void questions_close(struct questions *questions); /* requires preview_runner_is_idle */
+void preview_runner_open(struct preview_runner *runner); /* on the running loop */
+void preview_runner_stop(struct preview_runner *runner); /* cancels all previews */
+bool preview_runner_is_idle(const struct preview_runner *runner);
+void preview_runner_close(struct preview_runner *runner); /* requires preview_runner_is_idle */
 
 #endif

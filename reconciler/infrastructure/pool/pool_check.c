@@ -12,14 +12,14 @@
 enum { CHECK_MS = 600000, AGAIN_MS = 100 };
 #define CHECK "check"
 
-static yyjson_val *wish_of(const struct pool *pool)
+static yyjson_val *check_spec(const struct pool *pool)
 {
     return yyjson_obj_get(pool->spec, "healthCheck");
 }
 
 /* ---- results ---- */
 
-int pool_see_checks(struct pool *pool, struct tt_err *err)
+int pool_load_checks(struct pool *pool, struct tt_err *err)
 {
     struct tt_effect_row row;
     int r = tt_effect_get(pool->pass, &pool->view, CHECK, &row, err);
@@ -29,7 +29,7 @@ int pool_see_checks(struct pool *pool, struct tt_err *err)
     return r;
 }
 
-static void take_answer(const struct pool *pool, struct member *member, yyjson_val *known)
+static void load_result(const struct pool *pool, struct member *member, yyjson_val *known)
 {
     yyjson_val *source = known, *item;
     size_t i, count;
@@ -43,14 +43,14 @@ static void take_answer(const struct pool *pool, struct member *member, yyjson_v
     member->failure = tt_json_get_str(source, "failure");
 }
 
-static int see_agent(struct pool *pool, const struct member *member, bool *ret_is_good,
+static int check_agent(struct pool *pool, const struct member *member, bool *ret_is_good,
                      struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""), member->name};
     struct tt_view node;
     int r = tt_pass_get(pool->pass, &ref, &node, err);
     *ret_is_good = r == TT_OK && node.item != NULL && tt_view_condition_true(&node, "Ready", NULL);
-    pool_look_again(pool, (uint64_t)tt_json_get_i64(wish_of(pool), "periodSeconds", 1) * 1000);
+    pool_requeue(pool, (uint64_t)tt_json_get_i64(check_spec(pool), "periodSeconds", 1) * 1000);
     return r;
 }
 
@@ -60,29 +60,29 @@ static int see_agent(struct pool *pool, const struct member *member, bool *ret_i
 static struct member_check check_of(const struct pool *pool, const struct member *member,
                                     yyjson_val *known)
 {
-    yyjson_val *wish = wish_of(pool);
-    struct member_check check = {.port = tt_json_get_i64(wish, "port", 0),
-                                 .path = tt_json_get_str(wish, "path"),
-                                 .has_agent = yyjson_is_true(yyjson_obj_get(wish, "agent"))};
-    if (member->is.is_outdated && check.port > 0) {
+    yyjson_val *spec = check_spec(pool);
+    struct member_check check = {.port = tt_json_get_i64(spec, "port", 0),
+                                 .path = tt_json_get_str(spec, "path"),
+                                 .has_agent = yyjson_is_true(yyjson_obj_get(spec, "agent"))};
+    if (member->state.is_outdated && check.port > 0) {
         check.port = tt_json_get_i64(known, "checkPort", 0);
         check.path = tt_json_get_str(known, "checkPath");
     }
-    if (member->is.is_outdated && check.has_agent) {
+    if (member->state.is_outdated && check.has_agent) {
         check.has_agent = yyjson_is_true(yyjson_obj_get(known, "checkAgent"));
     }
     return check;
 }
 
-int pool_see_health(struct pool *pool, struct member *member, yyjson_val *known, struct tt_err *err)
+int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known, struct tt_err *err)
 {
     member->check = check_of(pool, member, known);
     bool has_port = member->check.port > 0, is_good = true;
-    int r = member->check.has_agent ? see_agent(pool, member, &is_good, err) : TT_OK;
+    int r = member->check.has_agent ? check_agent(pool, member, &is_good, err) : TT_OK;
     if (has_port) {
-        take_answer(pool, member, known);
+        load_result(pool, member, known);
     }
-    member->is_well = is_good && (!has_port || tt_str_eq_c(member->health, "Healthy"));
+    member->is_healthy = is_good && (!has_port || tt_str_eq_c(member->health, "Healthy"));
     member->is_health_known = !is_good || !has_port || member->health.len > 0;
     if (!is_good) {
         member->failure = TT_STR("its agent does not report that the node is ready");
@@ -92,9 +92,9 @@ int pool_see_health(struct pool *pool, struct member *member, yyjson_val *known,
 
 /* ---- probing ---- */
 
-static bool is_asked(const struct member *member)
+static bool is_probed(const struct member *member)
 {
-    return member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING &&
+    return member->state.step >= POOL_JOINING && member->state.step < POOL_LEAVING &&
            member->address.len > 0 && member->check.port > 0;
 }
 
@@ -104,11 +104,11 @@ static yyjson_mut_val *servers_of(const struct pool *pool, yyjson_mut_doc *doc)
     for (size_t i = 0; i < pool->count; i++) {
         const struct member *member = &pool->members[i];
         const struct member_check own =
-            member->is.is_outdated ? member->check : (struct member_check){.port = 0};
+            member->state.is_outdated ? member->check : (struct member_check){.port = 0};
         yyjson_mut_val *server = TT_JSON_BUILD(
             doc, "{name: %, address: %, health: %?, port: %?, path: %?}", TT_IN(member->name),
             TT_IN(member->address), TT_IN(member->health), TT_IN(own.port), TT_IN(own.path));
-        if (is_asked(member) && !yyjson_mut_arr_append(servers, server)) {
+        if (is_probed(member) && !yyjson_mut_arr_append(servers, server)) {
             return NULL;
         }
     }
@@ -118,7 +118,7 @@ static yyjson_mut_val *servers_of(const struct pool *pool, yyjson_mut_doc *doc)
 /* Builds the check request. *ret is NULL if there is nothing to probe. */
 static int request_of(const struct pool *pool, yyjson_mut_val **ret, struct tt_err *err)
 {
-    yyjson_val *wish = wish_of(pool);
+    yyjson_val *spec = check_spec(pool);
     yyjson_mut_doc *doc = pool->object.doc;
     yyjson_mut_val *servers = servers_of(pool, doc);
     bool is_empty = servers != NULL && yyjson_mut_arr_size(servers) == 0;
@@ -129,28 +129,28 @@ static int request_of(const struct pool *pool, yyjson_mut_val **ret, struct tt_e
     *ret = TT_JSON_BUILD(doc,
                          "{servers: %, port: %, path: %?, periodSeconds: %, failureThreshold: %,"
                          " successThreshold: %}",
-                         TT_IN(servers), TT_IN(yyjson_obj_get(wish, "port")),
-                         TT_IN(yyjson_obj_get(wish, "path")),
-                         TT_IN(yyjson_obj_get(wish, "periodSeconds")),
-                         TT_IN(yyjson_obj_get(wish, "failureThreshold")),
-                         TT_IN(yyjson_obj_get(wish, "successThreshold")));
+                         TT_IN(servers), TT_IN(yyjson_obj_get(spec, "port")),
+                         TT_IN(yyjson_obj_get(spec, "path")),
+                         TT_IN(yyjson_obj_get(spec, "periodSeconds")),
+                         TT_IN(yyjson_obj_get(spec, "failureThreshold")),
+                         TT_IN(yyjson_obj_get(spec, "successThreshold")));
     return *ret != NULL ? TT_OK : TT_TOO_LARGE(err, "the health check list");
 }
 
 /* Returns the effect's timeout. Each check counts from zero, so it must last long enough to reach
  * either threshold. */
-static uint32_t lasting_ms(const struct pool *pool)
+static uint32_t duration_ms(const struct pool *pool)
 {
-    int64_t failures = tt_json_get_i64(wish_of(pool), "failureThreshold", 1);
-    int64_t successes = tt_json_get_i64(wish_of(pool), "successThreshold", 1);
+    int64_t failures = tt_json_get_i64(check_spec(pool), "failureThreshold", 1);
+    int64_t successes = tt_json_get_i64(check_spec(pool), "successThreshold", 1);
     int64_t rounds = 1 + (failures > successes ? failures : successes);
-    int64_t all_ms = rounds * tt_json_get_i64(wish_of(pool), "periodSeconds", 1) * 1000;
+    int64_t all_ms = rounds * tt_json_get_i64(check_spec(pool), "periodSeconds", 1) * 1000;
     return (uint32_t)(all_ms > CHECK_MS ? all_ms : CHECK_MS); /* the schema limits this to 101 hours */
 }
 
-int pool_keep_checking(struct pool *pool, struct tt_err *err)
+int pool_sync_checks(struct pool *pool, struct tt_err *err)
 {
-    struct tt_effect check = {.name = CHECK, .class = "check", .timeout_ms = lasting_ms(pool)};
+    struct tt_effect check = {.name = CHECK, .class = "check", .timeout_ms = duration_ms(pool)};
     struct tt_effect_row row = {.item = NULL};
     int r = request_of(pool, &check.request, err);
     if (r == TT_OK) {
@@ -166,6 +166,6 @@ int pool_keep_checking(struct pool *pool, struct tt_err *err)
         tt_json_equal(check.request, yyjson_val_mut_copy(pool->object.doc, row.request))) {
         return TT_OK;
     }
-    pool_look_again(pool, AGAIN_MS); /* the request changed: cancel the check first */
-    return tt_effect_forget(pool->pass, &pool->view, CHECK, err);
+    pool_requeue(pool, AGAIN_MS); /* the request changed: cancel the check first */
+    return tt_effect_remove(pool->pass, &pool->view, CHECK, err);
 }

@@ -16,12 +16,12 @@
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
-enum { REFUSED_AGAIN_MS = 5000 };
+enum { REJECTED_RETRY_MS = 5000 };
 #define FINALIZER "infra.tutti.dev/serverpool"
 
 /* ---- removing members ---- */
 
-static int take_away(struct pool *pool, const struct tt_view *view, struct tt_err *err)
+static int delete_object(struct pool *pool, const struct tt_view *view, struct tt_err *err)
 {
     return view->item == NULL || tt_view_is_deleting(view)
                ? TT_OK
@@ -29,35 +29,35 @@ static int take_away(struct pool *pool, const struct tt_view *view, struct tt_er
 }
 
 /* Drains the member by deleting its backend, then deletes its Software and Server. */
-static int see_off(struct pool *pool, const struct member *member, struct tt_err *err)
+static int remove_member(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     if (member->backend.item != NULL) {
-        return take_away(pool, &member->backend, err);
+        return delete_object(pool, &member->backend, err);
     }
-    int r = take_away(pool, &member->software, err);
-    return r == TT_OK ? take_away(pool, &member->server, err) : r;
+    int r = delete_object(pool, &member->software, err);
+    return r == TT_OK ? delete_object(pool, &member->server, err) : r;
 }
 
-static struct pool_choice choose(const struct pool *pool)
+static struct pool_decision choose(const struct pool *pool)
 {
     struct pool_member members[POOL_MEMBERS_MAX];
-    bool is_going = tt_view_is_deleting(&pool->view);
-    const struct pool_wish wish = {
-        .replicas = is_going ? 0 : (size_t)tt_json_get_i64(pool->spec, "replicas", 0),
-        .preparing_max = (size_t)tt_json_get_i64(pool->spec, "maxConcurrentReplacements", 1),
-        .has_other_place = pool_best_place(pool) != NULL};
+    bool is_deleting = tt_view_is_deleting(&pool->view);
+    const struct pool_desired desired = {
+        .replicas = is_deleting ? 0 : (size_t)tt_json_get_i64(pool->spec, "replicas", 0),
+        .max_replacements = (size_t)tt_json_get_i64(pool->spec, "maxConcurrentReplacements", 1),
+        .has_other_location = pool_best_location(pool) != NULL};
     for (size_t i = 0; i < pool->count; i++) {
-        members[i] = pool->members[i].is;
+        members[i] = pool->members[i].state;
     }
-    return pool_decide(&wish, members, pool->count);
+    return pool_decide(&desired, members, pool->count);
 }
 
 /* ---- status ---- */
 
-static bool tell_member(struct pool *pool, const struct member *member, yyjson_mut_val *list)
+static bool report_member(struct pool *pool, const struct member *member, yyjson_mut_val *list)
 {
-    const char *step = pool_step_names[member->is.step];
-    bool is_bad = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
+    const char *step = pool_step_names[member->state.step];
+    bool is_bad = member->state.step == POOL_FAILING || member->state.step == POOL_FAILED;
     if (member->is_new_step) {
         tt_pass_event(pool->pass, &pool->view, is_bad ? TT_EVENT_WARNING : TT_EVENT_NORMAL, step,
                       "%.*s%s%.*s", TT_STR_ARG(member->name), member->message.len > 0 ? ": " : "",
@@ -70,28 +70,28 @@ static bool tell_member(struct pool *pool, const struct member *member, yyjson_m
                       " failedTime: %?, dnsRemovalTime: %?, health: %?, failure: %?,"
                       " checkPort: %?, checkPath: %?, checkAgent: %?}",
                       TT_IN(member->name), TT_IN(member->address), TT_IN(step),
-                      TT_IN(member->since), TT_IN(member->message), TT_IN(member->is.has_served),
-                      TT_IN(pool_time(pool, member->is.failed_ms)),
-                      TT_IN(pool_time(pool, member->unnamed_ms)), TT_IN(member->health),
+                      TT_IN(member->since), TT_IN(member->message), TT_IN(member->state.has_served),
+                      TT_IN(pool_time(pool, member->state.failed_ms)),
+                      TT_IN(pool_time(pool, member->unpublished_ms)), TT_IN(member->health),
                       TT_IN(member->failure), TT_IN(member->check.port), TT_IN(member->check.path),
                       TT_IN(member->check.has_agent)));
 }
 
 /* Reports whether the DNSRecordSet's status does not yet reflect the pool's desired records. */
-static bool are_records_behind(const struct pool *pool)
+static bool are_records_pending(const struct pool *pool)
 {
     const struct tt_view *records = &pool->records;
-    return pool->are_records_stale || pool_is_behind(records) ||
+    return pool->are_records_stale || pool_is_stale(records) ||
            (records->item != NULL && tt_view_is_deleting(records));
 }
 
 /* Sets `ready` to False if the Servers are ready but their DNS records are not. */
-static void heed_records(const struct pool *pool, struct tt_condition *ready)
+static void check_records(const struct pool *pool, struct tt_condition *ready)
 {
     const struct tt_view *records = &pool->records;
     struct tt_str why = TT_STR("no server has an IPv4 address");
     const char *reason = "RecordsNotReady";
-    if (are_records_behind(pool)) {
+    if (are_records_pending(pool)) {
         reason = "Updating";
         why = TT_STR("not written yet");
     } else if (records->item != NULL && tt_view_condition_true(records, "Ready", NULL)) {
@@ -106,7 +106,7 @@ static void heed_records(const struct pool *pool, struct tt_condition *ready)
 
 /* Sets the Ready condition: true if exactly the desired members exist and serve, and their records
  * are ready. */
-static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
+static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
     int64_t replicas = tt_json_get_i64(pool->spec, "replicas", 0);
     const struct tt_view *records = &pool->records;
@@ -121,13 +121,13 @@ static bool tell_ready(struct pool *pool, int64_t serving, int64_t outdated)
     } else if (serving < replicas || pool->count != (size_t)replicas || outdated > 0) {
         ready.status = "False";
         ready.reason = "Updating";
-    } else if (pool_wants_records(pool)) {
-        heed_records(pool, &ready);
+    } else if (pool_needs_records(pool)) {
+        check_records(pool, &ready);
     }
     return tt_pass_set_condition(pool->pass, &pool->view, &pool->object, &ready);
 }
 
-static int tell(struct pool *pool, struct tt_err *err)
+static int update_status(struct pool *pool, struct tt_err *err)
 {
     yyjson_mut_doc *doc = pool->object.doc;
     yyjson_mut_val *list = yyjson_mut_arr(doc), *root = pool->object.root;
@@ -135,69 +135,69 @@ static int tell(struct pool *pool, struct tt_err *err)
             generation = tt_view_i64(&pool->view, "metadata.generation", 0);
     bool ok = list != NULL;
     for (size_t i = 0; ok && i < pool->count; i++) {
-        serving += pool->members[i].is.step == POOL_SERVING;
-        outdated += pool->members[i].is.is_outdated;
-        ok = tell_member(pool, &pool->members[i], list);
+        serving += pool->members[i].state.step == POOL_SERVING;
+        outdated += pool->members[i].state.is_outdated;
+        ok = report_member(pool, &pool->members[i], list);
     }
     ok = ok && tt_json_set(doc, root, "status.members", list) &&
          tt_json_set(doc, root, "status.serving", yyjson_mut_sint(doc, serving)) &&
          tt_json_set(doc, root, "status.observedGeneration", yyjson_mut_sint(doc, generation)) &&
-         tell_ready(pool, serving, outdated);
+         set_ready(pool, serving, outdated);
     return ok ? tt_pass_update_status(pool->pass, &pool->view, &pool->object, err)
               : TT_TOO_LARGE(err, "the pool status");
 }
 
 /* ---- reconciling ---- */
 
-static int let_go(struct pool *pool, struct tt_err *err)
+static int release(struct pool *pool, struct tt_err *err)
 {
     return tt_pass_remove_finalizer(pool->pass, &pool->view, &pool->object, FINALIZER, err);
 }
 
 /* Moves the chosen member to the Leaving step once DNS resolves only to the others and cached
  * responses have expired. */
-static void let_leave(struct pool *pool, int64_t leaving)
+static void start_leaving(struct pool *pool, int64_t leaving)
 {
-    struct member *member = leaving != POOL_NOBODY ? &pool->members[leaving] : NULL;
+    struct member *member = leaving != POOL_NO_MEMBER ? &pool->members[leaving] : NULL;
     for (size_t i = 0; i < pool->count; i++) {
         if ((int64_t)i != leaving) {
-            pool->members[i].unnamed_ms = 0; /* not leaving, or published again */
+            pool->members[i].unpublished_ms = 0; /* not leaving, or published again */
         }
     }
-    if (member != NULL && !pool_names_others(pool, leaving)) {
+    if (member != NULL && !pool_is_unpublished(pool, leaving)) {
         member->message = TT_STR("waiting for DNS to resolve only to the other members");
-    } else if (member != NULL && pool_is_remembered(pool, member)) {
+    } else if (member != NULL && pool_may_be_cached(pool, member)) {
         member->message = TT_STR("waiting for the DNS TTL to expire: clients may have cached its address");
     } else if (member != NULL) {
-        member->is.step = POOL_LEAVING;
+        member->state.step = POOL_LEAVING;
         member->is_new_step = true;
-        member->message = pool_farewell(member);
+        member->message = pool_leaving_message(member);
         member->since = pool_time(pool, pool->pass->now_ms);
     }
 }
 
 /* Creates a Server and lists it in the status in the same transaction, so a pass that has not seen
  * it cannot commit. */
-static int make_another(struct pool *pool, struct tt_err *err)
+static int add_member(struct pool *pool, struct tt_err *err)
 {
-    int r = pool_make_server(pool, err);
+    int r = pool_create_server(pool, err);
     if (r == TT_OK) {
         pool->members[pool->count++] = (struct member){.name = tt_pass_written_name(pool->pass),
                                                        .since = pool_time(pool, pool->pass->now_ms),
                                                        .is_new_step = true,
-                                                       .place = POOL_NOWHERE,
-                                                       .is = {.step = POOL_CREATING}};
+                                                       .location = POOL_NO_LOCATION,
+                                                       .state = {.step = POOL_CREATING}};
     }
     return r;
 }
 
 /* Turns a rejection by a quota or by validation into an Event, so that the pass continues. */
-static int see_refusal(struct pool *pool, int r, struct tt_err *err)
+static int handle_rejection(struct pool *pool, int r, struct tt_err *err)
 {
     if (r != TT_EINVALID && r != TT_EFORBIDDEN) {
         return r;
     }
-    pool_look_again(pool, REFUSED_AGAIN_MS);
+    pool_requeue(pool, REJECTED_RETRY_MS);
     if (err != NULL) {
         tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Refused", "%s",
                       tt_err_cause(err));
@@ -206,44 +206,44 @@ static int see_refusal(struct pool *pool, int r, struct tt_err *err)
     return TT_OK;
 }
 
-static int move_on(struct pool *pool, struct tt_err *err)
+static int reconcile_members(struct pool *pool, struct tt_err *err)
 {
-    const struct pool_choice choice = choose(pool);
+    const struct pool_decision choice = choose(pool);
     size_t write_count = pool->pass->write_count;
-    int r = pool_keep_records(pool, choice.leaving, err);
+    int r = pool_sync_records(pool, choice.leaving, err);
     pool->are_records_stale = r != TT_OK || pool->pass->write_count != write_count;
-    r = see_refusal(pool, r, err);
-    let_leave(pool, choice.leaving);
+    r = handle_rejection(pool, r, err);
+    start_leaving(pool, choice.leaving);
     for (size_t i = 0; r == TT_OK && i < pool->count; i++) {
         const struct member *member = &pool->members[i];
-        r = member->is.step == POOL_LEAVING ? see_off(pool, member, err)
-                                            : pool_bring_on(pool, member, err);
-        r = see_refusal(pool, r, err);
+        r = member->state.step == POOL_LEAVING ? remove_member(pool, member, err)
+                                            : pool_advance(pool, member, err);
+        r = handle_rejection(pool, r, err);
     }
-    if (r == TT_OK && choice.wants_new && pool->count < POOL_MEMBERS_MAX) {
-        r = see_refusal(pool, make_another(pool, err), err);
+    if (r == TT_OK && choice.needs_new && pool->count < POOL_MEMBERS_MAX) {
+        r = handle_rejection(pool, add_member(pool, err), err);
     }
     if (r == TT_OK) {
-        r = pool_keep_checking(pool, err);
+        r = pool_sync_checks(pool, err);
     }
-    return r == TT_OK ? tell(pool, err) : r;
+    return r == TT_OK ? update_status(pool, err) : r;
 }
 
-static int plan_pool(struct pool *pool, struct tt_err *err)
+static int sync_pool(struct pool *pool, struct tt_err *err)
 {
-    bool is_going = tt_view_is_deleting(&pool->view);
-    if (is_going && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
+    bool is_deleting = tt_view_is_deleting(&pool->view);
+    if (is_deleting && tt_view_has_finalizer(&pool->view, TT_FINALIZER_ORPHAN)) {
         return TT_OK; /* the garbage collector orphans the members first */
     }
-    int r = pool_see_checks(pool, err);
+    int r = pool_load_checks(pool, err);
     if (r == TT_OK) {
-        r = pool_see_members(pool, err);
+        r = pool_load_members(pool, err);
     }
     if (r != TT_OK) {
         return r;
     }
     bool is_empty = pool->count == 0 && !pool_owns(pool, &pool->records);
-    return is_going && is_empty ? let_go(pool, err) : move_on(pool, err);
+    return is_deleting && is_empty ? release(pool, err) : reconcile_members(pool, err);
 }
 
 static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass,
@@ -258,7 +258,7 @@ static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass,
     if (r == TT_OK) {
         r = tt_pass_get(pass, &records, &pool.records, err);
     }
-    return r == TT_OK ? plan_pool(&pool, err) : r;
+    return r == TT_OK ? sync_pool(&pool, err) : r;
 }
 
 /* Enqueues the pool named in the label of a changed object. */
@@ -273,7 +273,7 @@ static void pool_observe(struct tt_controller *self, const struct tt_change *cha
         return;
     }
     if (!tt_str_eq_c(ref->resource, "serverpools") &&
-        tt_observe_mentions(observer, item, "\"" POOL_LABEL "\"") &&
+        tt_observe_contains(observer, item, "\"" POOL_LABEL "\"") &&
         tt_observe_view(observer, item, &view)) {
         yyjson_val *labels = tt_json_get(view.root, "metadata.labels");
         tt_observe_object(observer, ref->ns, tt_json_str_of(yyjson_obj_get(labels, POOL_LABEL)));

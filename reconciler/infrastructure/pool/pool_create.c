@@ -34,17 +34,17 @@ static int create(const struct pool *pool, const char *group, const char *resour
     return tt_pass_create(pool->pass, tt_pass_kind(pool->pass, &ref), pool->view.ref.ns, doc, err);
 }
 
-int pool_make_server(struct pool *pool, struct tt_err *err)
+int pool_create_server(struct pool *pool, struct tt_err *err)
 {
     yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: %, spec: %}",
                       TT_IN(metadata_of(pool, doc, TT_STR_NONE, &pool->view, "ServerPool")),
-                      TT_IN(pool_best_place(pool)));
+                      TT_IN(pool_best_location(pool)));
     return create(pool, POOL_GROUP, "servers", doc, root, err);
 }
 
-static int make_software(struct pool *pool, const struct member *member, struct tt_err *err)
+static int create_software(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
     yyjson_mut_val *root =
@@ -57,7 +57,7 @@ static int make_software(struct pool *pool, const struct member *member, struct 
     return create(pool, POOL_GROUP, "software", doc, root, err);
 }
 
-static int join(struct pool *pool, const struct member *member, struct tt_err *err)
+static int create_backend(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
     yyjson_val *balancer = yyjson_obj_get(pool->spec, "loadBalancer");
@@ -71,14 +71,14 @@ static int join(struct pool *pool, const struct member *member, struct tt_err *e
 
 /* Updates the backend, because a recreated machine may have a new address and the pool a new port.
  * An outdated member keeps its port: the new one applies to its replacement. */
-static int stay_joined(struct pool *pool, const struct member *member, struct tt_err *err)
+static int update_backend(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     struct tt_object object;
     int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
     if (r != TT_OK || tt_view_is_deleting(&member->backend)) {
         return r;
     }
-    int64_t port = member->is.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
+    int64_t port = member->state.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
                                           : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
     int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
     if (!tt_json_set_str(object.doc, object.root, "spec.address", member->address) ||
@@ -97,61 +97,61 @@ static bool is_same(yyjson_val *a, yyjson_val *b)
 }
 
 /* Copies a field from the template, or removes it so that the default applies. */
-static bool put_manner(struct tt_object *object, yyjson_mut_val *spec, const char *name,
-                       yyjson_val *wanted)
+static bool copy_field(struct tt_object *object, yyjson_mut_val *spec, const char *name,
+                       yyjson_val *desired)
 {
-    if (wanted == NULL) {
+    if (desired == NULL) {
         (void)tt_json_remove(spec, tt_str_c(name)); /* may be absent */
         return true;
     }
-    return tt_json_put(object->doc, spec, tt_str_c(name), yyjson_val_mut_copy(object->doc, wanted));
+    return tt_json_put(object->doc, spec, tt_str_c(name), yyjson_val_mut_copy(object->doc, desired));
 }
 
 /* Copies the template's mutable fields to a Server or Software. */
-static int keep_manners(struct pool *pool, const struct tt_view *view, yyjson_val *template,
+static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yyjson_val *template,
                         struct tt_err *err)
 {
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
     struct tt_object object;
     bool is_changed = false, ok = true;
-    for (size_t i = 0; i < POOL_MANNERS; i++) {
-        is_changed |= !is_same(yyjson_obj_get(template, pool_manners[i]),
-                               yyjson_obj_get(spec, pool_manners[i]));
+    for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
+        is_changed |= !is_same(yyjson_obj_get(template, pool_mutable_fields[i]),
+                               yyjson_obj_get(spec, pool_mutable_fields[i]));
     }
     int r = is_changed ? tt_pass_edit(pool->pass, view, &object, err) : TT_OK;
     if (r != TT_OK || !is_changed) {
         return r;
     }
     yyjson_mut_val *changed = yyjson_mut_obj_get(object.root, "spec");
-    for (size_t i = 0; ok && i < POOL_MANNERS; i++) {
-        ok = put_manner(&object, changed, pool_manners[i],
-                        yyjson_obj_get(template, pool_manners[i]));
+    for (size_t i = 0; ok && i < POOL_MUTABLE_FIELDS; i++) {
+        ok = copy_field(&object, changed, pool_mutable_fields[i],
+                        yyjson_obj_get(template, pool_mutable_fields[i]));
     }
     return ok ? tt_pass_update(pool->pass, view, &object, TT_PART_MAIN, err)
               : TT_TOO_LARGE(err, "an object of the pool");
 }
 
-int pool_bring_on(struct pool *pool, const struct member *member, struct tt_err *err)
+int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     int r = TT_OK;
-    if (member->place != POOL_NOWHERE) {
-        r = keep_manners(pool, &member->server, pool_place(pool, (size_t)member->place), err);
+    if (member->location != POOL_NO_LOCATION) {
+        r = sync_mutable_fields(pool, &member->server, pool_location(pool, (size_t)member->location), err);
     }
-    if (r == TT_OK && member->software.item != NULL && !member->is.is_outdated) {
-        r = keep_manners(pool, &member->software, yyjson_obj_get(pool->spec, "software"), err);
+    if (r == TT_OK && member->software.item != NULL && !member->state.is_outdated) {
+        r = sync_mutable_fields(pool, &member->software, yyjson_obj_get(pool->spec, "software"), err);
     }
     if (r != TT_OK) {
         return r;
     }
-    bool may_join = member->is.step >= POOL_JOINING && member->is.step < POOL_LEAVING;
+    bool may_join = member->state.step >= POOL_JOINING && member->state.step < POOL_LEAVING;
     /* Never install on a member that has served: that would change all members simultaneously. */
-    if (member->is.step == POOL_INSTALLING && member->software.item == NULL) {
-        return make_software(pool, member, err);
+    if (member->state.step == POOL_INSTALLING && member->software.item == NULL) {
+        return create_software(pool, member, err);
     }
     if (!may_join || yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !pool_has_ip(member)) {
         return TT_OK;
     }
-    return member->backend.item == NULL ? join(pool, member, err) : stay_joined(pool, member, err);
+    return member->backend.item == NULL ? create_backend(pool, member, err) : update_backend(pool, member, err);
 }
 
 /* ---- records ---- */
@@ -163,13 +163,13 @@ static bool has_v4(const struct member *member)
 }
 
 /* Lists the addresses of the Serving and Failing members. The list may be empty. */
-static yyjson_mut_val *addresses(const struct pool *pool, int64_t but, yyjson_mut_doc *doc)
+static yyjson_mut_val *addresses(const struct pool *pool, int64_t excluded, yyjson_mut_doc *doc)
 {
     yyjson_mut_val *list = yyjson_mut_arr(doc);
     for (size_t i = 0; list != NULL && i < pool->count; i++) {
         const struct member *member = &pool->members[i];
-        bool is_there = member->is.step == POOL_SERVING || member->is.step == POOL_FAILING;
-        if ((int64_t)i != but && is_there && has_v4(member) &&
+        bool is_published = member->state.step == POOL_SERVING || member->state.step == POOL_FAILING;
+        if ((int64_t)i != excluded && is_published && has_v4(member) &&
             !yyjson_mut_arr_add_strncpy(doc, list, member->address.ptr, member->address.len)) {
             return NULL;
         }
@@ -177,10 +177,10 @@ static yyjson_mut_val *addresses(const struct pool *pool, int64_t but, yyjson_mu
     return list;
 }
 
-static int make_records(struct pool *pool, int64_t but, struct tt_err *err)
+static int create_records(struct pool *pool, int64_t excluded, struct tt_err *err)
 {
     yyjson_mut_doc *doc = tt_json_new(pool->pass->arena);
-    yyjson_mut_val *values = doc != NULL ? addresses(pool, but, doc) : NULL;
+    yyjson_mut_val *values = doc != NULL ? addresses(pool, excluded, doc) : NULL;
     if (values != NULL && yyjson_mut_arr_size(values) == 0) {
         return TT_OK; /* no member serves yet */
     }
@@ -197,14 +197,14 @@ static int make_records(struct pool *pool, int64_t but, struct tt_err *err)
 
 /* Updates the records, but never removes the last address: a server that may recover is better than
  * none. */
-static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
+static int update_records(struct pool *pool, int64_t excluded, struct tt_err *err)
 {
     struct tt_object object;
     int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    yyjson_mut_val *values = addresses(pool, but, object.doc);
+    yyjson_mut_val *values = addresses(pool, excluded, object.doc);
     yyjson_mut_val *ttl = yyjson_val_mut_copy(object.doc, tt_json_get(pool->spec, "records.ttl"));
     yyjson_val *key = tt_json_get(pool->spec, "records.tsigSecretRef");
     yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* same zone */
@@ -232,38 +232,38 @@ static int change_records(struct pool *pool, int64_t but, struct tt_err *err)
 static bool have_records_moved(const struct pool *pool)
 {
     static const char *const fields[] = {"server", "aws.hostedZoneId", "zone", "name"};
-    yyjson_val *wanted = yyjson_obj_get(pool->spec, "records");
-    yyjson_val *is = yyjson_obj_get(pool->records.root, "spec");
+    yyjson_val *desired = yyjson_obj_get(pool->spec, "records");
+    yyjson_val *current = yyjson_obj_get(pool->records.root, "spec");
     bool have_moved = false;
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         have_moved |=
-            !tt_str_eq(tt_json_get_str(wanted, fields[i]), tt_json_get_str(is, fields[i]));
+            !tt_str_eq(tt_json_get_str(desired, fields[i]), tt_json_get_str(current, fields[i]));
     }
     return have_moved;
 }
 
-bool pool_wants_records(const struct pool *pool)
+bool pool_needs_records(const struct pool *pool)
 {
     return !tt_view_is_deleting(&pool->view) && tt_json_get_i64(pool->spec, "replicas", 0) > 0 &&
            yyjson_obj_get(pool->spec, "records") != NULL;
 }
 
-int pool_keep_records(struct pool *pool, int64_t but, struct tt_err *err)
+int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err)
 {
-    bool is_over = !pool_wants_records(pool);
+    bool is_obsolete = !pool_needs_records(pool);
     if (pool->records.item == NULL) {
-        return is_over ? TT_OK : make_records(pool, but, err);
+        return is_obsolete ? TT_OK : create_records(pool, excluded, err);
     }
     if (!pool_owns(pool, &pool->records) || tt_view_is_deleting(&pool->records)) {
         return TT_OK;
     }
-    return is_over || have_records_moved(pool) ? tt_pass_delete(pool->pass, &pool->records, -1, err)
-                                               : change_records(pool, but, err);
+    return is_obsolete || have_records_moved(pool) ? tt_pass_delete(pool->pass, &pool->records, -1, err)
+                                               : update_records(pool, excluded, err);
 }
 
 /* Reports whether the member's address is in `values`: "spec.values" (may be published at any time)
  * or "status.values" (published). */
-static bool is_named(const struct pool *pool, const char *values, const struct member *member)
+static bool has_address(const struct pool *pool, const char *values, const struct member *member)
 {
     size_t i, count;
     yyjson_val *value;
@@ -276,42 +276,42 @@ static bool is_named(const struct pool *pool, const char *values, const struct m
     return false;
 }
 
-bool pool_names_others(const struct pool *pool, int64_t leaving)
+bool pool_is_unpublished(const struct pool *pool, int64_t leaving)
 {
     const struct member *member = &pool->members[leaving];
-    if (!pool_owns(pool, &pool->records) || !member->is.has_served) {
+    if (!pool_owns(pool, &pool->records) || !member->state.has_served) {
         return true;
     }
-    bool is_wanted = !tt_view_is_deleting(&pool->records); /* otherwise it never gets the new ones */
-    if (is_wanted && pool_is_behind(&pool->records)) {
+    bool is_live = !tt_view_is_deleting(&pool->records); /* otherwise it never gets the new ones */
+    if (is_live && pool_is_stale(&pool->records)) {
         return false; /* a pending write may include the member */
     }
-    for (size_t i = 0; is_wanted && i < pool->count; i++) {
+    for (size_t i = 0; is_live && i < pool->count; i++) {
         const struct member *other = &pool->members[i];
-        if ((int64_t)i != leaving && other->is.step == POOL_SERVING && has_v4(other) &&
-            !is_named(pool, "status.values", other)) {
+        if ((int64_t)i != leaving && other->state.step == POOL_SERVING && has_v4(other) &&
+            !has_address(pool, "status.values", other)) {
             return false;
         }
     }
-    return !is_named(pool, "spec.values", member) && !is_named(pool, "status.values", member) &&
+    return !has_address(pool, "spec.values", member) && !has_address(pool, "status.values", member) &&
            tt_view_condition_true(&pool->records, "Ready", NULL);
 }
 
 /* There is no wait for a failed member, which serves no clients, or for a pool without records. */
-bool pool_is_remembered(const struct pool *pool, struct member *member)
+bool pool_may_be_cached(const struct pool *pool, struct member *member)
 {
     uint64_t now_ms = pool->pass->now_ms;
     uint64_t ttl_ms = (uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0) * 1000;
-    if (!pool_wants_records(pool) || !has_v4(member) || !member->is.has_served ||
-        member->is.step == POOL_FAILED) {
+    if (!pool_needs_records(pool) || !has_v4(member) || !member->state.has_served ||
+        member->state.step == POOL_FAILED) {
         return false;
     }
-    if (member->unnamed_ms == 0) {
-        member->unnamed_ms = now_ms;
+    if (member->unpublished_ms == 0) {
+        member->unpublished_ms = now_ms;
     }
-    if (now_ms >= member->unnamed_ms + ttl_ms) {
+    if (now_ms >= member->unpublished_ms + ttl_ms) {
         return false;
     }
-    pool_look_again(pool, member->unnamed_ms + ttl_ms - now_ms);
+    pool_requeue(pool, member->unpublished_ms + ttl_ms - now_ms);
     return true;
 }

@@ -1,29 +1,29 @@
 #include "reconciler/infrastructure/pool/pool_decide.h"
 
-enum pool_step pool_step(const struct pool_sight *is)
+enum pool_step pool_step(const struct pool_observation *state)
 {
-    if (is->is_leaving) {
+    if (state->is_leaving) {
         return POOL_LEAVING;
     }
-    if (is->has_served && !is->is_known) {
-        return is->had_failed ? POOL_FAILED : is->was_failing ? POOL_FAILING : POOL_SERVING;
+    if (state->has_served && !state->is_known) {
+        return state->had_failed ? POOL_FAILED : state->was_failing ? POOL_FAILING : POOL_SERVING;
     }
-    if (is->has_served && !is->is_joined) {
-        return is->is_patience_over ? POOL_FAILED : POOL_FAILING;
+    if (state->has_served && !state->is_joined) {
+        return state->is_grace_over ? POOL_FAILED : POOL_FAILING;
     }
-    if (is->has_served) {
+    if (state->has_served) {
         return POOL_SERVING;
     }
-    if (!is->is_server_ready) {
+    if (!state->is_server_ready) {
         return POOL_CREATING;
     }
-    if (!is->is_installed) {
+    if (!state->is_installed) {
         return POOL_INSTALLING;
     }
-    return is->is_joined ? POOL_SERVING : POOL_JOINING;
+    return state->is_joined ? POOL_SERVING : POOL_JOINING;
 }
 
-struct sums {
+struct counts {
     size_t all;       /* members not leaving; the others are subsets */
     size_t good;      /* up to date, neither failed nor stuck */
     size_t preparing; /* have not served yet */
@@ -34,29 +34,29 @@ struct sums {
 
 static bool serves(const struct pool_member *member)
 {
-    return member->step == POOL_SERVING && !member->is_doubtful;
+    return member->step == POOL_SERVING && !member->is_unknown;
 }
 
-static struct sums add_up(const struct pool_member *members, size_t count)
+static struct counts count_members(const struct pool_member *members, size_t count)
 {
-    struct sums sums = {0};
+    struct counts counts = {0};
     for (size_t i = 0; i < count; i++) {
         const struct pool_member *member = &members[i];
         if (member->step != POOL_LEAVING) {
-            sums.all++;
-            sums.good += member->step != POOL_FAILED && !member->is_outdated && !member->is_stuck;
-            sums.preparing += !member->has_served && !member->is_stuck;
-            sums.stuck += member->is_stuck;
-            sums.serving += serves(member);
-            sums.served += member->has_served;
+            counts.all++;
+            counts.good += member->step != POOL_FAILED && !member->is_outdated && !member->is_stuck;
+            counts.preparing += !member->has_served && !member->is_stuck;
+            counts.stuck += member->is_stuck;
+            counts.serving += serves(member);
+            counts.served += member->has_served;
         }
     }
-    return sums;
+    return counts;
 }
 
 /* Ranks a member for removal, highest first. 0 means that it is removed only if there are too
  * many. */
-static unsigned badness(const struct pool_member *member)
+static unsigned removal_rank(const struct pool_member *member)
 {
     if (member->step == POOL_FAILED) {
         return 4;
@@ -70,41 +70,41 @@ static unsigned badness(const struct pool_member *member)
 /* Reports whether enough other members cover for this one. To replace a serving member, they must
  * be serving now. To replace a failed one, they need only have served: if one fails too, it is
  * replaced next. */
-static bool may_go(const struct pool_wish *wish, const struct pool_member *member,
-                   const struct sums *sums)
+static bool can_remove(const struct pool_desired *desired, const struct pool_member *member,
+                   const struct counts *counts)
 {
-    bool is_needless = member->is_outdated || member->step == POOL_FAILED;
-    if (member->is_stuck && !is_needless) {
-        return sums->serving >= wish->replicas;
+    bool is_obsolete = member->is_outdated || member->step == POOL_FAILED;
+    if (member->is_stuck && !is_obsolete) {
+        return counts->serving >= desired->replicas;
     }
-    if (!is_needless && sums->good <= wish->replicas) {
+    if (!is_obsolete && counts->good <= desired->replicas) {
         return false;
     }
     if (!member->has_served) {
         return true;
     }
-    return member->step == POOL_FAILED ? sums->served - 1 >= wish->replicas
-                                       : sums->serving - serves(member) >= wish->replicas;
+    return member->step == POOL_FAILED ? counts->served - 1 >= desired->replicas
+                                       : counts->serving - serves(member) >= desired->replicas;
 }
 
 /* Reports whether `a` is removed before `b`. Ties go to the latest failure, then to the last
  * name. */
-static bool goes_first(const struct pool_member *a, const struct pool_member *b)
+static bool is_removed_first(const struct pool_member *a, const struct pool_member *b)
 {
-    return badness(a) != badness(b) ? badness(a) > badness(b) : a->failed_ms >= b->failed_ms;
+    return removal_rank(a) != removal_rank(b) ? removal_rank(a) > removal_rank(b) : a->failed_ms >= b->failed_ms;
 }
 
-struct pool_choice pool_decide(const struct pool_wish *wish, const struct pool_member *members,
+struct pool_decision pool_decide(const struct pool_desired *desired, const struct pool_member *members,
                                size_t count)
 {
-    struct sums sums = add_up(members, count);
-    struct pool_choice choice = {
-        .wants_new = sums.good < wish->replicas && (sums.stuck == 0 || wish->has_other_place) &&
-                     (sums.all < wish->replicas || sums.preparing < wish->preparing_max),
-        .leaving = POOL_NOBODY};
+    struct counts counts = count_members(members, count);
+    struct pool_decision choice = {
+        .needs_new = counts.good < desired->replicas && (counts.stuck == 0 || desired->has_other_location) &&
+                     (counts.all < desired->replicas || counts.preparing < desired->max_replacements),
+        .leaving = POOL_NO_MEMBER};
     for (size_t i = 0; i < count; i++) {
-        if (members[i].step != POOL_LEAVING && may_go(wish, &members[i], &sums) &&
-            (choice.leaving == POOL_NOBODY || goes_first(&members[i], &members[choice.leaving]))) {
+        if (members[i].step != POOL_LEAVING && can_remove(desired, &members[i], &counts) &&
+            (choice.leaving == POOL_NO_MEMBER || is_removed_first(&members[i], &members[choice.leaving]))) {
             choice.leaving = (int64_t)i;
         }
     }

@@ -26,7 +26,7 @@ enum pool_step {
     POOL_LEAVING, /* irreversible */
 };
 
-struct pool_sight {
+struct pool_observation {
     bool is_leaving;       /* chosen for removal, or its Server is being deleted */
     bool is_server_ready;  /* its machine is usable */
     bool is_installed;     /* its Software, if any, is ready */
@@ -35,29 +35,29 @@ struct pool_sight {
     bool was_failing;      /* the previous step was FAILING */
     bool had_failed;       /* the previous step was FAILED */
     bool has_served;       /* at least once */
-    bool is_patience_over; /* not serving for longer than the grace period */
+    bool is_grace_over; /* not serving for longer than the grace period */
 };
-enum pool_step pool_step(const struct pool_sight *is);
+enum pool_step pool_step(const struct pool_observation *state);
 
 struct pool_member {
     enum pool_step step;
     bool is_outdated;    /* created from an older template */
     bool has_served;     /* at least once */
-    bool is_doubtful;    /* unknown whether it serves */
+    bool is_unknown;    /* unknown whether it serves */
     bool is_stuck;       /* creation keeps failing; other locations exist */
     uint64_t failed_ms;  /* start of its latest failure; 0: never */
 };
-struct pool_wish {
+struct pool_desired {
     size_t replicas;      /* members that should serve */
-    size_t preparing_max; /* concurrent replacements while the pool is full */
-    bool has_other_place; /* a location has no stuck member */
+    size_t max_replacements; /* concurrent replacements while the pool is full */
+    bool has_other_location; /* a location has no stuck member */
 };
-enum { POOL_NOBODY = -1 };
-struct pool_choice {
-    bool wants_new;  /* create another member */
+enum { POOL_NO_MEMBER = -1 };
+struct pool_decision {
+    bool needs_new;  /* create another member */
     int64_t leaving; /* index of the member to remove, or POOL_NO_MEMBER */
 };
-struct pool_choice pool_decide(const struct pool_wish *wish, const struct pool_member *members,
+struct pool_decision pool_decide(const struct pool_desired *desired, const struct pool_member *members,
                                size_t count);
 
 #endif

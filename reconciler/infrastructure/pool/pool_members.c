@@ -18,7 +18,7 @@ bool pool_owns(const struct pool *pool, const struct tt_view *view)
 }
 
 /* Returns the member's entry in the last status, or NULL. */
-static yyjson_val *known_of(const struct pool *pool, struct tt_str name)
+static yyjson_val *last_status(const struct pool *pool, struct tt_str name)
 {
     size_t i, count;
     yyjson_val *item;
@@ -38,35 +38,35 @@ static bool was_at(yyjson_val *known, enum pool_step step)
 
 /* ---- observed state ---- */
 
-const char *const pool_manners[POOL_MANNERS] = {"driftPolicy", "timeoutSeconds"};
+const char *const pool_mutable_fields[POOL_MUTABLE_FIELDS] = {"driftPolicy", "timeoutSeconds"};
 
-static bool is_manner(struct tt_str field)
+static bool is_mutable(struct tt_str field)
 {
-    bool is = false;
-    for (size_t i = 0; i < POOL_MANNERS; i++) {
-        is |= tt_str_eq_c(field, pool_manners[i]);
+    bool found = false;
+    for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
+        found |= tt_str_eq_c(field, pool_mutable_fields[i]);
     }
-    return is;
+    return found;
 }
 
 /* Counts the fields whose change requires a replacement. */
 static size_t count_fields(yyjson_val *spec)
 {
     size_t count = yyjson_obj_size(spec);
-    for (size_t i = 0; i < POOL_MANNERS; i++) {
-        count -= yyjson_obj_get(spec, pool_manners[i]) != NULL;
+    for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
+        count -= yyjson_obj_get(spec, pool_mutable_fields[i]) != NULL;
     }
     return count;
 }
 
 /* Reports whether `spec` has the template's immutable fields and exactly `more` others. */
-static bool is_made_from(yyjson_val *template, yyjson_val *spec, size_t more)
+static bool matches_template(yyjson_val *template, yyjson_val *spec, size_t more)
 {
     size_t i, count;
     yyjson_val *name, *value;
     yyjson_obj_foreach(template, i, count, name, value)
     {
-        if (!is_manner(tt_json_str_of(name)) &&
+        if (!is_mutable(tt_json_str_of(name)) &&
             !yyjson_equals(value,
                            yyjson_obj_getn(spec, yyjson_get_str(name), yyjson_get_len(name)))) {
             return false;
@@ -75,7 +75,7 @@ static bool is_made_from(yyjson_val *template, yyjson_val *spec, size_t more)
     return count_fields(template) + more == count_fields(spec);
 }
 
-yyjson_val *pool_place(const struct pool *pool, size_t index)
+yyjson_val *pool_location(const struct pool *pool, size_t index)
 {
     return index == 0
                ? yyjson_obj_get(pool->spec, "server")
@@ -83,37 +83,37 @@ yyjson_val *pool_place(const struct pool *pool, size_t index)
 }
 
 /* Failed members count twice, and leaving members do not count. */
-yyjson_val *pool_best_place(const struct pool *pool)
+yyjson_val *pool_best_location(const struct pool *pool)
 {
-    yyjson_val *best = NULL, *place;
+    yyjson_val *best = NULL, *location;
     size_t best_load = SIZE_MAX;
-    for (size_t i = 0; (place = pool_place(pool, i)) != NULL; i++) {
+    for (size_t i = 0; (location = pool_location(pool, i)) != NULL; i++) {
         size_t load = 0;
         bool is_stuck = false;
         for (size_t j = 0; j < pool->count; j++) {
             const struct member *member = &pool->members[j];
-            if (member->place == (int64_t)i && member->is.step != POOL_LEAVING) {
-                load += member->is.step == POOL_FAILED ? 2 : 1;
-                is_stuck = is_stuck || member->is.is_stuck;
+            if (member->location == (int64_t)i && member->state.step != POOL_LEAVING) {
+                load += member->state.step == POOL_FAILED ? 2 : 1;
+                is_stuck = is_stuck || member->state.is_stuck;
             }
         }
         if (!is_stuck && load < best_load) {
-            best = place;
+            best = location;
             best_load = load;
         }
     }
     return best;
 }
 
-static int64_t place_of(const struct pool *pool, const struct member *member)
+static int64_t location_of(const struct pool *pool, const struct member *member)
 {
-    yyjson_val *spec = yyjson_obj_get(member->server.root, "spec"), *place;
-    for (size_t i = 0; (place = pool_place(pool, i)) != NULL; i++) {
-        if (is_made_from(place, spec, 0)) {
+    yyjson_val *spec = yyjson_obj_get(member->server.root, "spec"), *location;
+    for (size_t i = 0; (location = pool_location(pool, i)) != NULL; i++) {
+        if (matches_template(location, spec, 0)) {
             return (int64_t)i;
         }
     }
-    return POOL_NOWHERE;
+    return POOL_NO_LOCATION;
 }
 
 static bool is_outdated(const struct pool *pool, const struct member *member)
@@ -125,13 +125,13 @@ static bool is_outdated(const struct pool *pool, const struct member *member)
         !tt_str_eq(tt_view_str(&member->backend, "spec.loadBalancer"), balancer)) {
         return true; /* a backend's load balancer is immutable */
     }
-    return member->place == POOL_NOWHERE ||
-           (has_software && !is_made_from(software, yyjson_obj_get(member->software.root, "spec"),
+    return member->location == POOL_NO_LOCATION ||
+           (has_software && !matches_template(software, yyjson_obj_get(member->software.root, "spec"),
                                           1 /* spec.server */)) ||
-           (!has_software && software != NULL && member->is.has_served);
+           (!has_software && software != NULL && member->state.has_served);
 }
 
-bool pool_is_behind(const struct tt_view *view)
+bool pool_is_stale(const struct tt_view *view)
 {
     return view->item != NULL && tt_view_i64(view, "status.observedGeneration", 0) !=
                                      tt_view_i64(view, "metadata.generation", 0);
@@ -141,10 +141,10 @@ bool pool_is_behind(const struct tt_view *view)
 static bool is_ready(const struct tt_view *view)
 {
     return view->item != NULL && tt_view_condition_true(view, "Ready", NULL) &&
-           !pool_is_behind(view);
+           !pool_is_stale(view);
 }
 
-static struct tt_str said(const struct tt_view *view, const char *member)
+static struct tt_str ready_field(const struct tt_view *view, const char *member)
 {
     yyjson_val *condition = view->item != NULL ? tt_view_condition(view, "Ready") : NULL;
     return tt_json_get_str(condition, member);
@@ -156,28 +156,28 @@ static struct tt_str said(const struct tt_view *view, const char *member)
 static bool is_in_doubt(const struct member *member, bool has_balancer)
 {
     if (has_balancer) {
-        return tt_str_eq_c(said(&member->backend, "status"), "Unknown");
+        return tt_str_eq_c(ready_field(&member->backend, "status"), "Unknown");
     }
-    struct tt_str status = said(&member->server, "status");
-    bool is_changed = pool_is_behind(&member->server) || pool_is_behind(&member->software);
-    return member->is_well &&
+    struct tt_str status = ready_field(&member->server, "status");
+    bool is_changed = pool_is_stale(&member->server) || pool_is_stale(&member->software);
+    return member->is_healthy &&
            (tt_str_eq_c(status, "Unknown") || (tt_str_eq_c(status, "True") && is_changed));
 }
 
-static struct pool_sight look_at(const struct pool *pool, const struct member *member,
+static struct pool_observation observe_member(const struct pool *pool, const struct member *member,
                                  yyjson_val *known)
 {
     bool has_balancer = yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
     bool is_server_ready = is_ready(&member->server);
-    bool has_served = member->is.has_served;
+    bool has_served = member->state.has_served;
     bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
                         is_ready(&member->software) ||
                         (has_served && member->software.item == NULL); /* its replacement gets it */
-    return (struct pool_sight){
+    return (struct pool_observation){
         .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
         .is_server_ready = is_server_ready,
         .is_installed = is_installed,
-        .is_joined = member->is_well &&
+        .is_joined = member->is_healthy &&
                      (has_balancer ? is_ready(&member->backend) : is_server_ready && is_installed),
         .is_known = member->is_health_known && !is_in_doubt(member, has_balancer),
         .was_failing = was_at(known, POOL_FAILING),
@@ -190,39 +190,39 @@ bool pool_has_ip(const struct member *member)
     return format_check(TT_STR("ip"), member->address) == NULL;
 }
 
-struct tt_str pool_farewell(const struct member *member)
+struct tt_str pool_leaving_message(const struct member *member)
 {
     if (member->backend.item != NULL) {
-        return tt_str_eq_c(said(&member->backend, "reason"), "Unreachable")
-                   ? said(&member->backend, "message")
+        return tt_str_eq_c(ready_field(&member->backend, "reason"), "Unreachable")
+                   ? ready_field(&member->backend, "message")
                    : TT_STR("draining connections");
     }
-    return tt_str_eq_c(said(&member->server, "reason"), "DeleteFailed")
-               ? said(&member->server, "message")
+    return tt_str_eq_c(ready_field(&member->server, "reason"), "DeleteFailed")
+               ? ready_field(&member->server, "message")
                : TT_STR("its machine is being deleted");
 }
 
 /* Returns the message of the object that the member waits for. */
 static struct tt_str message_of(const struct member *member)
 {
-    switch (member->is.step) {
+    switch (member->state.step) {
     case POOL_CREATING:
-        return said(&member->server, "message");
+        return ready_field(&member->server, "message");
     case POOL_INSTALLING:
-        return said(&member->software, "message");
+        return ready_field(&member->software, "message");
     case POOL_JOINING:
         if (!pool_has_ip(member)) {
             return TT_STR("cannot join the load balancer: the provider reports no IP address");
         }
-        return member->failure.len > 0 ? member->failure : said(&member->backend, "message");
+        return member->failure.len > 0 ? member->failure : ready_field(&member->backend, "message");
     case POOL_FAILING:
     case POOL_FAILED:
         if (member->failure.len > 0) {
             return member->failure;
         }
-        return said(member->backend.item != NULL ? &member->backend : &member->server, "message");
+        return ready_field(member->backend.item != NULL ? &member->backend : &member->server, "message");
     case POOL_LEAVING:
-        return pool_farewell(member);
+        return pool_leaving_message(member);
     case POOL_SERVING:
         break;
     }
@@ -239,7 +239,7 @@ struct tt_str pool_time(const struct pool *pool, uint64_t ms)
     return tt_str(copy, copy != NULL ? size : 0);
 }
 
-void pool_look_again(const struct pool *pool, uint64_t after_ms)
+void pool_requeue(const struct pool *pool, uint64_t after_ms)
 {
     if (pool->pass->requeue_after_ms == 0 || pool->pass->requeue_after_ms > after_ms) {
         pool->pass->requeue_after_ms = after_ms;
@@ -248,17 +248,17 @@ void pool_look_again(const struct pool *pool, uint64_t after_ms)
 
 /* Reports whether machine creation has failed for the whole grace period and other locations
  * exist. */
-static bool is_stuck(struct pool *pool, const struct member *member, uint64_t patience_ms)
+static bool is_stuck(struct pool *pool, const struct member *member, uint64_t grace_ms)
 {
     uint64_t since_ms = 0;
     yyjson_val *condition = tt_view_condition(&member->server, "Ready");
-    if (member->is.step != POOL_CREATING || pool_place(pool, 1) == NULL ||
-        !tt_str_eq_c(said(&member->server, "status"), "False") ||
+    if (member->state.step != POOL_CREATING || pool_location(pool, 1) == NULL ||
+        !tt_str_eq_c(ready_field(&member->server, "status"), "False") ||
         !tt_time_parse(tt_json_get_str(condition, "lastTransitionTime"), &since_ms)) {
         return false;
     }
-    if (since_ms + patience_ms > pool->pass->now_ms) {
-        pool_look_again(pool, since_ms + patience_ms - pool->pass->now_ms);
+    if (since_ms + grace_ms > pool->pass->now_ms) {
+        pool_requeue(pool, since_ms + grace_ms - pool->pass->now_ms);
         return false;
     }
     return true;
@@ -268,39 +268,39 @@ static bool is_stuck(struct pool *pool, const struct member *member, uint64_t pa
  * load balancer is new or has lost its backends. A replacement would have to wait as well. */
 static bool awaits_balancer(const struct pool *pool, const struct member *member)
 {
-    struct tt_str reason = said(&member->backend, "reason");
-    if (yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !member->is_well ||
+    struct tt_str reason = ready_field(&member->backend, "reason");
+    if (yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !member->is_healthy ||
         !pool_has_ip(member)) {
         return false;
     }
-    return member->backend.item == NULL || pool_is_behind(&member->backend) ||
+    return member->backend.item == NULL || pool_is_stale(&member->backend) ||
            tt_str_eq_c(reason, "Joining") || tt_str_eq_c(reason, "Starting");
 }
 
 /* Determines the member's step, from its observed state and how long it has been failing. */
-static void judge(struct pool *pool, struct member *member, yyjson_val *known)
+static void evaluate(struct pool *pool, struct member *member, yyjson_val *known)
 {
     uint64_t now = pool->pass->now_ms, failed_ms = 0;
-    uint64_t patience_ms = (uint64_t)tt_json_get_i64(pool->spec, "failureSeconds", 0) * 1000;
-    struct pool_sight sight = look_at(pool, member, known);
-    bool was_failing = sight.was_failing || sight.had_failed;
+    uint64_t grace_ms = (uint64_t)tt_json_get_i64(pool->spec, "failureSeconds", 0) * 1000;
+    struct pool_observation observed = observe_member(pool, member, known);
+    bool was_failing = observed.was_failing || observed.had_failed;
     (void)tt_time_parse(tt_json_get_str(known, "failedTime"), &failed_ms); /* absent: never */
     (void)tt_time_parse(tt_json_get_str(known, "dnsRemovalTime"),
-                        &member->unnamed_ms); /* absent: never */
-    uint64_t end_ms = (was_failing ? failed_ms : now) + patience_ms;
-    sight.is_patience_over = now >= end_ms && (sight.had_failed || !awaits_balancer(pool, member));
-    member->is.step = pool_step(&sight);
-    member->is.is_doubtful = !sight.is_known;
-    member->is.has_served = sight.has_served || member->is.step == POOL_SERVING;
-    bool is_failing = member->is.step == POOL_FAILING || member->is.step == POOL_FAILED;
-    member->is.failed_ms = is_failing && !was_failing ? now : failed_ms;
-    member->is.is_stuck = is_stuck(pool, member, patience_ms);
-    if (member->is.step == POOL_FAILING && now < end_ms) {
-        pool_look_again(pool, end_ms - now);
+                        &member->unpublished_ms); /* absent: never */
+    uint64_t end_ms = (was_failing ? failed_ms : now) + grace_ms;
+    observed.is_grace_over = now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
+    member->state.step = pool_step(&observed);
+    member->state.is_unknown = !observed.is_known;
+    member->state.has_served = observed.has_served || member->state.step == POOL_SERVING;
+    bool is_failing = member->state.step == POOL_FAILING || member->state.step == POOL_FAILED;
+    member->state.failed_ms = is_failing && !was_failing ? now : failed_ms;
+    member->state.is_stuck = is_stuck(pool, member, grace_ms);
+    if (member->state.step == POOL_FAILING && now < end_ms) {
+        pool_requeue(pool, end_ms - now);
     }
 }
 
-static int see_part(struct pool *pool, struct tt_str name, const char *resource,
+static int get_dependent(struct pool *pool, struct tt_str name, const char *resource,
                     struct tt_view *ret, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(POOL_GROUP), tt_str_c(resource), pool->view.ref.ns,
@@ -308,7 +308,7 @@ static int see_part(struct pool *pool, struct tt_str name, const char *resource,
     return tt_pass_get(pool->pass, &ref, ret, err);
 }
 
-static int see_member(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct pool *pool = ctx;
     if (!pool_owns(pool, view)) {
@@ -321,27 +321,27 @@ static int see_member(void *ctx, const struct tt_view *view, struct tt_err *err)
     *member = (struct member){.name = view->ref.name};
     int r = tt_pass_view(pool->pass, view->item, &member->server, err);
     if (r == TT_OK) {
-        r = see_part(pool, member->server.ref.name, "software", &member->software, err);
+        r = get_dependent(pool, member->server.ref.name, "software", &member->software, err);
     }
     if (r == TT_OK) {
-        r = see_part(pool, member->server.ref.name, "loadbalancerbackends", &member->backend, err);
+        r = get_dependent(pool, member->server.ref.name, "loadbalancerbackends", &member->backend, err);
     }
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *known = known_of(pool, member->server.ref.name);
+    yyjson_val *known = last_status(pool, member->server.ref.name);
     member->name = member->server.ref.name;
     member->address = tt_view_str(&member->server, "status.address");
-    member->place = place_of(pool, member);
-    member->is.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
-    member->is.is_outdated = is_outdated(pool, member);
-    r = pool_see_health(pool, member, known, err);
+    member->location = location_of(pool, member);
+    member->state.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
+    member->state.is_outdated = is_outdated(pool, member);
+    r = pool_load_health(pool, member, known, err);
     if (r != TT_OK) {
         return r;
     }
-    judge(pool, member, known);
+    evaluate(pool, member, known);
     member->message = message_of(member);
-    member->is_new_step = !was_at(known, member->is.step);
+    member->is_new_step = !was_at(known, member->state.step);
     member->since = tt_json_get_str(known, "since");
     if (member->is_new_step) {
         member->since = pool_time(pool, pool->pass->now_ms);
@@ -349,14 +349,14 @@ static int see_member(void *ctx, const struct tt_view *view, struct tt_err *err)
     return member->since.ptr != NULL ? TT_OK : TT_TOO_LARGE(err, "the member list");
 }
 
-int pool_see_members(struct pool *pool, struct tt_err *err)
+int pool_load_members(struct pool *pool, struct tt_err *err)
 {
     const struct tt_object_ref servers = {
         .group = TT_STR(POOL_GROUP), .resource = TT_STR("servers"), .ns = pool->view.ref.ns};
     const char *pair = tt_arena_printf(pool->pass->arena, "\"" POOL_LABEL "\":\"%.*s\"",
                                        TT_STR_ARG(pool->view.ref.name));
     const struct tt_pass_search search = {
-        .prefix = &servers, .needle = tt_str_c(pair), .each = see_member, .ctx = pool};
+        .prefix = &servers, .needle = tt_str_c(pair), .each = load_member, .ctx = pool};
     pool->members = tt_arena_alloc(pool->pass->arena, POOL_MEMBERS_MAX * sizeof *pool->members);
     return pair != NULL && pool->members != NULL ? tt_pass_search(pool->pass, &search, err)
                                                  : TT_TOO_LARGE(err, "the member list");

@@ -31,10 +31,10 @@ struct stack_state {
     struct tt_str message;    /* progress or error; may be empty */
     struct tt_str waits_for;  /* the dependency that is not ready, or "" */
     bool is_complete;  /* written in this pass and usable immediately */
-    bool is_behind;    /* not up to date: values read from it will change */
+    bool is_stale;    /* not up to date: values read from it will change */
     bool is_drifted;   /* drifted, and waiting for a repair slot */
     bool is_repairing; /* repaired but not ready again yet */
-    bool is_refused;   /* FAILED by admission or a quota; may be transient */
+    bool is_rejected;   /* FAILED by admission or a quota; may be transient */
 };
 struct stack_pass {
     struct tt_pass *pass;        /* borrowed */
@@ -44,52 +44,52 @@ struct stack_pass {
     yyjson_val *spec;            /* the active spec; NULL if none, as during deletion */
     struct tt_graph graph;       /* of the active spec */
     struct tt_stack_world world; /* its arena holds one resource at a time */
-    struct tt_map *memories;     /* borrowed from the controller; stack_memory.h */
-    bool *is_known;              /* cached as ready, by resource index; may be NULL */
+    struct tt_map *caches;     /* borrowed from the controller; stack_memory.h */
+    bool *is_cached;              /* cached as ready, by resource index; may be NULL */
     struct stack_state *states;  /* by resource index, then those being deleted */
     size_t state_count;
     int64_t generation;          /* of the Stack */
-    int64_t good;                /* last fully ready generation; 0: none */
+    int64_t last_ready;                /* last fully ready generation; 0: none */
     struct tt_str failure;       /* why this generation was rolled back, or "" */
-    bool is_back;                /* this Stack or a parent Stack is rolling back */
+    bool is_rollback;                /* this Stack or a parent Stack is rolling back */
     bool has_moved;       /* a resource changed objects: prune the old one next pass */
-    bool is_awaiting;     /* deletions wait for a parent Stack */
+    bool awaits_parent;     /* deletions wait for a parent Stack */
     size_t ready_count;   /* READY resources */
     size_t settled_count; /* READY or DRIFTED resources */
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
 /* Formats a message that is valid until the end of the pass. */
-struct tt_str stack_say(const struct stack_pass *plan, const char *fmt, ...) TT_PRINTF(2, 3);
+struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...) TT_PRINTF(2, 3);
 /* Checks that the pass can write another object and its rows. TT_EBUSY makes the engine commit and
  * reconcile again. */
-int stack_check_room(const struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
+int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes an object with foreground propagation. Sets *ret_deleted if this pass removes it. If
  * other objects still need it, leaves it and sets *ret_needed to the reason, otherwise to "". */
-int stack_delete_object(struct stack_pass *plan, const struct tt_item *item, bool *ret_gone,
+int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 
 /* stack_up.c: Applies the graph's resources in dependency order. */
-int stack_bring_up(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
+int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* stack_down.c: Deletes inventory objects that are not in the graph, in reverse dependency order.
  * Sets *ret_left to the number that remain. */
-int stack_take_down(struct stack_pass *plan, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
+int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
 /* stack_history.c: Selects the active spec and sets `generation`, `last_ready` and `failure`. */
-int stack_choose_spec(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
+int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Saves a revision once the spec is fully ready, or starts a rollback if it has failed. */
-int stack_judge(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
+int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */
-int stack_forget_history(struct stack_pass *plan, struct tt_err *err) TT_MUST_USE;
+int stack_delete_history(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Returns the resource's entry in the last status, or NULL. */
-yyjson_val *stack_told(const struct stack_pass *plan, struct tt_str name);
+yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name);
 /* Returns the wall-clock time at which the resource entered its step or began to wait for its
  * current dependency, or 0 if that was in this pass. */
-uint64_t stack_since(const struct stack_pass *plan, const struct stack_state *state);
+uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state);
 /* Returns the wall-clock time at which work on this generation began. */
-uint64_t stack_begun(const struct stack_pass *plan);
+uint64_t stack_start_time(const struct stack_pass *stack);
 /* stack_status.c: Writes the status. `idle` is the reason why nothing is reconciled (an invalid or
  * suspended spec), or "". */
-int stack_write_status(struct stack_pass *plan, struct tt_str idle, struct tt_err *err) TT_MUST_USE;
+int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err) TT_MUST_USE;
 
 #endif

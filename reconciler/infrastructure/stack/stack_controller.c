@@ -17,36 +17,36 @@
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
 
-enum { AGAIN_MS = 2000, KEPT_AGAIN_MS = 30000, WRITES_OF_ONE = 4, SAY_MAX = 1024 };
+enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, MESSAGE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {
     struct tt_controller base;    /* the embedded engine controller */
-    struct tt_map *memories;      /* owned; stack_memory.h */
-    struct stack_reading reading; /* the parsed Stack that is being applied */
+    struct tt_map *caches;      /* owned; stack_memory.h */
+    struct stack_parsed parsed; /* the parsed Stack that is being applied */
     size_t stack_count;           /* Stacks in the cluster */
 };
 
 /* ---- shared helpers ---- */
 
-struct tt_str stack_say(const struct stack_pass *plan, const char *fmt, ...)
+struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...)
 {
     TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, SAY_MAX);
+    tt_buf_init(&text, MESSAGE_MAX);
     va_list args;
     va_start(args, fmt);
     tt_buf_vprintf(&text, fmt, args);
     va_end(args);
     const char *copy =
-        text.len > 0 ? tt_arena_strndup(plan->pass->arena, text.ptr, text.len) : NULL;
+        text.len > 0 ? tt_arena_strndup(stack->pass->arena, text.ptr, text.len) : NULL;
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
-int stack_check_room(const struct stack_pass *plan, struct tt_err *err)
+int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err)
 {
     bool is_full =
-        plan->pass->write_count + WRITES_OF_ONE > TT_PASS_WRITES_MAX || tt_pass_is_full(plan->pass);
+        stack->pass->write_count + WRITES_PER_OBJECT > TT_PASS_WRITES_MAX || tt_pass_is_full(stack->pass);
     return is_full ? TT_FAIL(err, TT_EBUSY, "the pass is full: continuing in the next one") : TT_OK;
 }
 
@@ -58,53 +58,53 @@ static enum tt_propagation propagation_of(const struct tt_object *object)
 
 /* Annotates a nested Stack that is about to be deleted with whether this is a rollback, and with
  * the latest retention settings of its resources. */
-static int tell_inner(const struct stack_pass *plan, struct tt_object *inner, struct tt_err *err)
+static int annotate_nested(const struct stack_pass *stack, struct tt_object *nested, struct tt_err *err)
 {
-    yyjson_mut_val *annotations = tt_json_mut_get(inner->root, "metadata.annotations");
-    (void)tt_json_remove(annotations, TT_STR(TT_STACK_BACK)); /* may be absent */
-    if (plan->is_back &&
-        !tt_json_put_str(inner->doc, annotations, TT_STR(TT_STACK_BACK), TT_STR("true"))) {
+    yyjson_mut_val *annotations = tt_json_mut_get(nested->root, "metadata.annotations");
+    (void)tt_json_remove(annotations, TT_STR(TT_STACK_ROLLBACK)); /* may be absent */
+    if (stack->is_rollback &&
+        !tt_json_put_str(nested->doc, annotations, TT_STR(TT_STACK_ROLLBACK), TT_STR("true"))) {
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
-    return tt_stay_note_deletion(plan->pass->version, plan->pass->kinds, inner, err);
+    return tt_retention_record_deletion(stack->pass->version, stack->pass->kinds, nested, err);
 }
 
-int stack_delete_object(struct stack_pass *plan, const struct tt_item *item, bool *ret_gone,
+int stack_delete_object(struct stack_pass *stack, const struct tt_item *item, bool *ret_deleted,
                         struct tt_str *ret_needed, struct tt_err *err)
 {
     struct tt_view view;
     struct tt_object object;
     enum tt_deletion deletion;
-    struct tt_deletion_options options = {.now_ms = plan->pass->now_ms, .grace_seconds = -1};
+    struct tt_deletion_options options = {.now_ms = stack->pass->now_ms, .grace_seconds = -1};
     struct tt_err why;
     tt_err_init(&why);
-    *ret_gone = false;
+    *ret_deleted = false;
     *ret_needed = TT_STR("");
-    int r = tt_pass_view(plan->pass, item, &view, err);
-    int refusal = r == TT_OK ? tt_pass_check_delete(plan->pass, &view.ref, &why) : TT_OK;
-    if (refusal == TT_ECONFLICT) {
-        *ret_needed = stack_say(plan, "%s", tt_err_cause(&why));
+    int r = tt_pass_view(stack->pass, item, &view, err);
+    int rejection = r == TT_OK ? tt_pass_check_delete(stack->pass, &view.ref, &why) : TT_OK;
+    if (rejection == TT_ECONFLICT) {
+        *ret_needed = stack_printf(stack, "%s", tt_err_cause(&why));
         return TT_OK;
     }
-    if (refusal != TT_OK) {
+    if (rejection != TT_OK) {
         *err = why;
-        return refusal;
+        return rejection;
     }
-    r = r == TT_OK ? tt_pass_edit(plan->pass, &view, &object, err) : r;
+    r = r == TT_OK ? tt_pass_edit(stack->pass, &view, &object, err) : r;
     options.propagation = r == TT_OK ? propagation_of(&object) : TT_PROPAGATE_FOREGROUND;
     r = r == TT_OK ? tt_object_prepare_delete(&object, &options, &deletion, err) : r;
     if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
         return r;
     }
     if (deletion == TT_DELETION_MARK && tt_kind_is_stack(object.kind)) {
-        r = tell_inner(plan, &object, err);
+        r = annotate_nested(stack, &object, err);
         if (r != TT_OK) {
             return r;
         }
     }
-    *ret_gone = deletion == TT_DELETION_REMOVE;
-    return deletion == TT_DELETION_REMOVE ? tt_pass_remove(plan->pass, &view, err)
-                                          : tt_pass_replace(plan->pass, &view, &object, err);
+    *ret_deleted = deletion == TT_DELETION_REMOVE;
+    return deletion == TT_DELETION_REMOVE ? tt_pass_remove(stack->pass, &view, err)
+                                          : tt_pass_replace(stack->pass, &view, &object, err);
 }
 
 /* ---- the pass ---- */
@@ -117,239 +117,239 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
 }
 
 /* Adds the finalizer. Sets *ret_changed if it wrote the Stack, which requeues it. */
-static int hold(struct stack_pass *plan, bool *ret_changed, struct tt_err *err)
+static int add_finalizer(struct stack_pass *stack, bool *ret_changed, struct tt_err *err)
 {
     struct tt_object object;
     *ret_changed = false;
-    if (tt_view_has_finalizer(&plan->view, FINALIZER)) { /* avoids copying a large Stack */
+    if (tt_view_has_finalizer(&stack->view, FINALIZER)) { /* avoids copying a large Stack */
         return TT_OK;
     }
-    int r = tt_pass_edit(plan->pass, &plan->view, &object, err);
+    int r = tt_pass_edit(stack->pass, &stack->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
     *ret_changed = true;
-    return tt_pass_add_finalizer(plan->pass, &plan->view, &object, FINALIZER, err);
+    return tt_pass_add_finalizer(stack->pass, &stack->view, &object, FINALIZER, err);
 }
 
-static int let_go(struct stack_pass *plan, struct tt_err *err)
+static int remove_finalizer(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_object object;
-    if (!tt_view_has_finalizer(&plan->view, FINALIZER)) {
+    if (!tt_view_has_finalizer(&stack->view, FINALIZER)) {
         return TT_OK;
     }
-    int r = tt_pass_edit(plan->pass, &plan->view, &object, err);
+    int r = tt_pass_edit(stack->pass, &stack->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    return tt_pass_remove_finalizer(plan->pass, &plan->view, &object, FINALIZER, err);
+    return tt_pass_remove_finalizer(stack->pass, &stack->view, &object, FINALIZER, err);
 }
 
-static int make_states(struct stack_pass *plan, struct tt_err *err)
+static int alloc_states(struct stack_pass *stack, struct tt_err *err)
 {
-    size_t count = plan->graph.part_count + (size_t)1;
-    size_t planned_size = count * sizeof *plan->world.planned;
-    plan->states = tt_arena_alloc(plan->pass->arena, count * sizeof *plan->states);
-    plan->world.planned = tt_arena_alloc(plan->pass->arena, planned_size);
-    if (plan->states == NULL || plan->world.planned == NULL) {
+    size_t count = stack->graph.resource_count + (size_t)1;
+    size_t planned_size = count * sizeof *stack->world.planned;
+    stack->states = tt_arena_alloc(stack->pass->arena, count * sizeof *stack->states);
+    stack->world.planned = tt_arena_alloc(stack->pass->arena, planned_size);
+    if (stack->states == NULL || stack->world.planned == NULL) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    memset(plan->world.planned, 0, planned_size);
+    memset(stack->world.planned, 0, planned_size);
     return TT_OK;
 }
 
 /* Records for `tuttictl plan` that the Stack matches its spec (model/stack/settled.h). A ready
  * Stack may not match if drift is ignored or during a rollback. A full pass leaves this to the next
  * one. */
-static int note_settled(struct stack_pass *plan, struct tt_err *err)
+static int record_settled(struct stack_pass *stack, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&json, SAY_MAX);
-    if (plan->is_back || tt_drift_policy_of(plan->view.root) == TT_DRIFT_IGNORE ||
-        stack_check_room(plan, NULL) != TT_OK ||
-        !tt_settled_renew(&plan->world, plan->view.item, plan->view.root, &json)) {
+    tt_buf_init(&json, MESSAGE_MAX);
+    if (stack->is_rollback || tt_drift_policy_of(stack->view.root) == TT_DRIFT_IGNORE ||
+        stack_check_capacity(stack, NULL) != TT_OK ||
+        !tt_settled_renew(&stack->world, stack->view.item, stack->view.root, &json)) {
         return TT_OK;
     }
-    tt_settled_id(&plan->id, &id);
-    return tt_pass_put_row(plan->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), &json, err);
+    tt_settled_id(&stack->id, &id);
+    return tt_pass_put_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), &json, err);
 }
 
-static int forget_settled(struct stack_pass *plan, struct tt_err *err)
+static int remove_settled(struct stack_pass *stack, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf id;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
-    tt_settled_id(&plan->id, &id);
-    return tt_pass_remove_row(plan->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
+    tt_settled_id(&stack->id, &id);
+    return tt_pass_remove_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
 }
 
-static int go_down(struct stack_pass *plan, struct tt_err *err)
+static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
-    int r = stack_take_down(plan, &left, err);
+    int r = stack_prune(stack, &left, err);
     if (r != TT_OK) {
         return r;
     }
-    if (left == 0 && plan->pass->write_count == 0) {
-        r = forget_settled(plan, err);
-        r = r == TT_OK ? stack_forget_history(plan, err) : r;
-        return r == TT_OK ? let_go(plan, err) : r;
+    if (left == 0 && stack->pass->write_count == 0) {
+        r = remove_settled(stack, err);
+        r = r == TT_OK ? stack_delete_history(stack, err) : r;
+        return r == TT_OK ? remove_finalizer(stack, err) : r;
     }
-    plan->pass->requeue_after_ms = AGAIN_MS;
-    return stack_write_status(plan, TT_STR(""), err);
+    stack->pass->requeue_after_ms = POLL_MS;
+    return stack_write_status(stack, TT_STR(""), err);
 }
 
-static int go_up(struct stack_pass *plan, struct tt_err *err)
+static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
-    int r = make_states(plan, err);
-    stack_recall(plan->memories, plan);
-    r = r == TT_OK ? stack_bring_up(plan, err) : r;
-    if (r == TT_OK && plan->settled_count == plan->graph.part_count && !plan->has_moved) {
-        r = stack_take_down(plan, &left, err);
+    int r = alloc_states(stack, err);
+    stack_load_cache(stack->caches, stack);
+    r = r == TT_OK ? stack_apply(stack, err) : r;
+    if (r == TT_OK && stack->settled_count == stack->graph.resource_count && !stack->has_moved) {
+        r = stack_prune(stack, &left, err);
     }
-    r = r == TT_OK ? stack_judge(plan, err) : r;
-    bool is_done = plan->ready_count == plan->graph.part_count && left == 0 && !plan->has_moved &&
-                   !plan->is_awaiting;
-    plan->pass->requeue_after_ms = is_done ? KEPT_AGAIN_MS : AGAIN_MS;
-    r = r == TT_OK && is_done ? note_settled(plan, err) : r;
-    return r == TT_OK ? stack_write_status(plan, TT_STR(""), err) : r;
+    r = r == TT_OK ? stack_evaluate(stack, err) : r;
+    bool is_done = stack->ready_count == stack->graph.resource_count && left == 0 && !stack->has_moved &&
+                   !stack->awaits_parent;
+    stack->pass->requeue_after_ms = is_done ? RESYNC_MS : POLL_MS;
+    r = r == TT_OK && is_done ? record_settled(stack, err) : r;
+    return r == TT_OK ? stack_write_status(stack, TT_STR(""), err) : r;
 }
 
 /* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot
  * delete those objects. */
-static void heed_last_wish(struct stack_pass *plan)
+static void keep_latest_retention(struct stack_pass *stack)
 {
     struct tt_issues issues;
     struct tt_graph last = {0};
-    const struct tt_graph_source source = {.arena = plan->pass->arena,
-                                           .kinds = plan->pass->kinds,
-                                           .ns = plan->id.ns,
-                                           .spec = yyjson_obj_get(plan->view.root, "spec")};
-    tt_issues_init(&issues, plan->pass->arena);
+    const struct tt_graph_source source = {.arena = stack->pass->arena,
+                                           .kinds = stack->pass->kinds,
+                                           .ns = stack->id.ns,
+                                           .spec = yyjson_obj_get(stack->view.root, "spec")};
+    tt_issues_init(&issues, stack->pass->arena);
     if (tt_graph_read(&source, &issues, &last, NULL) != TT_OK) {
         return; /* an invalid spec was never applied */
     }
-    for (uint32_t i = 0; i < plan->graph.part_count; i++) {
-        struct tt_part *part = &plan->graph.parts[i];
-        const struct tt_part *said = tt_graph_part_of(&last, &part->ref);
-        part->is_protected |= said != NULL && said->is_protected;
-        part->is_retained |= said != NULL && said->is_retained;
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        struct tt_stack_resource *resource = &stack->graph.resources[i];
+        const struct tt_stack_resource *latest = tt_graph_find_object(&last, &resource->ref);
+        resource->is_protected |= latest != NULL && latest->is_protected;
+        resource->is_retained |= latest != NULL && latest->is_retained;
     }
 }
 
 /* Keeps `protect` and `Retain` from the inventory during a rollback, for objects that the newest
  * spec does not list. */
-static int heed_rows(struct stack_pass *plan, struct tt_err *err)
+static int keep_recorded_retention(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_inventory inventory = {0};
-    int r = tt_inventory_read(plan->pass->version, plan->pass->arena, &plan->id, &inventory, err);
+    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; i < inventory.count; i++) {
-        const struct tt_holding *holding = &inventory.items[i];
-        const struct tt_part *found = tt_graph_part_of(&plan->graph, &holding->ref);
-        struct tt_part *part = found != NULL ? &plan->graph.parts[found - plan->graph.parts] : NULL;
-        if (part != NULL) {
-            part->is_protected |= holding->is_protected;
-            part->is_retained |= holding->is_retained;
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        const struct tt_stack_resource *found = tt_graph_find_object(&stack->graph, &entry->ref);
+        struct tt_stack_resource *resource = found != NULL ? &stack->graph.resources[found - stack->graph.resources] : NULL;
+        if (resource != NULL) {
+            resource->is_protected |= entry->is_protected;
+            resource->is_retained |= entry->is_retained;
         }
     }
     return r;
 }
 
-static int plan_spec(struct stack_pass *plan, struct tt_err *err)
+static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_issues issues;
     struct tt_err cause;
-    tt_issues_init(&issues, plan->pass->arena);
+    tt_issues_init(&issues, stack->pass->arena);
     tt_err_init(&cause);
-    int r = stack_choose_spec(plan, &cause);
-    plan->is_back |= plan->failure.len > 0;
-    plan->world.is_back = plan->is_back;
-    const struct tt_graph_source source = {.arena = plan->pass->arena,
-                                           .kinds = plan->pass->kinds,
-                                           .ns = plan->id.ns,
-                                           .spec = plan->spec};
-    bool is_read = plan->graph.part_count > 0; /* by an earlier pass */
-    r = r == TT_OK && !is_read ? tt_graph_read(&source, &issues, &plan->graph, &cause) : r;
-    if (r == TT_OK && plan->failure.len > 0) {
-        heed_last_wish(plan);
+    int r = stack_choose_spec(stack, &cause);
+    stack->is_rollback |= stack->failure.len > 0;
+    stack->world.is_rollback = stack->is_rollback;
+    const struct tt_graph_source source = {.arena = stack->pass->arena,
+                                           .kinds = stack->pass->kinds,
+                                           .ns = stack->id.ns,
+                                           .spec = stack->spec};
+    bool is_read = stack->graph.resource_count > 0; /* by an earlier pass */
+    r = r == TT_OK && !is_read ? tt_graph_read(&source, &issues, &stack->graph, &cause) : r;
+    if (r == TT_OK && stack->failure.len > 0) {
+        keep_latest_retention(stack);
     }
-    r = r == TT_OK ? tt_inventory_place(plan->pass->version, plan->pass->arena, &plan->id,
-                                        &plan->graph, &cause)
+    r = r == TT_OK ? tt_inventory_bind(stack->pass->version, stack->pass->arena, &stack->id,
+                                        &stack->graph, &cause)
                    : r;
-    r = r == TT_OK && plan->failure.len > 0 ? heed_rows(plan, &cause) : r;
+    r = r == TT_OK && stack->failure.len > 0 ? keep_recorded_retention(stack, &cause) : r;
     if (r == TT_EINVALID) {
-        return stack_write_status(plan, stack_say(plan, "%s", tt_err_cause(&cause)), err);
+        return stack_write_status(stack, stack_printf(stack, "%s", tt_err_cause(&cause)), err);
     }
     if (r != TT_OK) {
         *err = cause;
         return r;
     }
-    return go_up(plan, err);
+    return reconcile_resources(stack, err);
 }
 
 /* Removes the inventory of a Stack that no longer exists. Its objects remain. */
-static int forget_all(struct stack_pass *plan, struct tt_err *err)
+static int remove_inventory(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_read(plan->pass->version, plan->pass->arena, &plan->id, &inventory, err);
+    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
-        r = tt_pass_remove_row(plan->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
+        r = tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), inventory.items[i].id, err);
     }
-    return r == TT_OK ? forget_settled(plan, err) : r;
+    return r == TT_OK ? remove_settled(stack, err) : r;
 }
 
-static int plan_view(struct stack_pass *plan, struct tt_err *err)
+static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
 {
     bool is_changed = false;
-    if (plan->view.item == NULL) {
-        (void)tt_map_remove(plan->memories, plan->key); /* may be absent */
-        return forget_all(plan, err);
+    if (stack->view.item == NULL) {
+        (void)tt_map_remove(stack->caches, stack->key); /* may be absent */
+        return remove_inventory(stack, err);
     }
-    if (plan->view.root == NULL) {
+    if (stack->view.root == NULL) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "cannot decrypt the stack: its encryption key is missing");
     }
-    plan->is_back = tt_stack_is_sent_back(plan->view.root);
-    if (tt_view_is_deleting(&plan->view)) {
-        return go_down(plan, err);
+    stack->is_rollback = tt_stack_is_rolling_back(stack->view.root);
+    if (tt_view_is_deleting(&stack->view)) {
+        return reconcile_deletion(stack, err);
     }
-    if (yyjson_is_true(tt_json_get(plan->view.root, "spec.suspend"))) {
+    if (yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"))) {
         return stack_write_status(
-            plan, TT_STR("spec.suspend is true: nothing is created, updated or deleted"), err);
+            stack, TT_STR("spec.suspend is true: nothing is created, updated or deleted"), err);
     }
-    int r = hold(plan, &is_changed, err);
-    return r != TT_OK || is_changed ? r : plan_spec(plan, err);
+    int r = add_finalizer(stack, &is_changed, err);
+    return r != TT_OK || is_changed ? r : reconcile_spec(stack, err);
 }
 
 static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                            struct tt_err *err)
 {
     struct stack_controller *controller = (struct stack_controller *)self;
-    struct stack_pass *plan = tt_arena_alloc(pass->arena, sizeof *plan);
+    struct stack_pass *stack = tt_arena_alloc(pass->arena, sizeof *stack);
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
                                 .resource = TT_STR(TT_STACK_PLURAL)};
-    TT_ASSERT(plan != NULL); /* fits in a fresh arena */
-    *plan = (struct stack_pass){.pass = pass, .key = key, .memories = controller->memories};
+    TT_ASSERT(stack != NULL); /* fits in a fresh arena */
+    *stack = (struct stack_pass){.pass = pass, .key = key, .caches = controller->caches};
     if (!tt_object_key_split(key, &ref.ns, &ref.name)) {
         return TT_OK;
     }
     tt_arena_hold_secret(scratch);
-    int r = stack_reading_get(&controller->reading, plan, &ref, err);
-    plan->id = (struct tt_stack_id){ref.ns, ref.name};
-    plan->world = (struct tt_stack_world){.version = pass->version,
+    int r = stack_parsed_get(&controller->parsed, stack, &ref, err);
+    stack->id = (struct tt_stack_id){ref.ns, ref.name};
+    stack->world = (struct tt_stack_world){.version = pass->version,
                                           .arena = scratch,
-                                          .graph = &plan->graph,
-                                          .stack = plan->id,
+                                          .graph = &stack->graph,
+                                          .stack = stack->id,
                                           .text = text_of,
                                           .ctx = pass};
-    r = r == TT_OK ? plan_view(plan, err) : r;
-    stack_reading_end(&controller->reading, plan, r == TT_EBUSY);
-    if (r != TT_EBUSY || plan->view.item == NULL) {
+    r = r == TT_OK ? reconcile_view(stack, err) : r;
+    stack_parsed_end(&controller->parsed, stack, r == TT_EBUSY);
+    if (r != TT_EBUSY || stack->view.item == NULL) {
         return r;
     }
-    int relied = tt_pass_rely(pass, &plan->view, err); /* partial work commits against this spec */
+    int relied = tt_pass_rely(pass, &stack->view, err); /* partial work commits against this spec */
     return relied != TT_OK ? relied : r;
 }
 
@@ -360,7 +360,7 @@ static void observe_marked(struct tt_observer *observer, const struct tt_item *i
     static const struct tt_str annotations = {"annotations", 11}; /* most objects have none */
     struct tt_view view;
     if (tt_observe_metadata(observer, item, &annotations, 1) != 0 &&
-        tt_observe_mentions(observer, item, TT_STACK_MARK) &&
+        tt_observe_contains(observer, item, TT_STACK_ANNOTATION) &&
         tt_observe_view(observer, item, &view)) {
         struct tt_str mark = tt_stack_mark(view.root);
         if (mark.len > 0) {
@@ -392,8 +392,8 @@ static void stack_reset(struct tt_controller *self)
 static void stack_free(struct tt_controller *controller)
 {
     struct stack_controller *self = (struct stack_controller *)controller;
-    tt_map_free(self->memories);
-    stack_reading_drop(&self->reading);
+    tt_map_free(self->caches);
+    stack_parsed_drop(&self->parsed);
     tt_free(self);
 }
 
@@ -412,7 +412,7 @@ static const struct tt_controller declaration = {
 struct tt_controller *tt_stack_controller_new(void)
 {
     struct stack_controller *self = TT_NEW(struct stack_controller);
-    self->memories = stack_memories_new();
+    self->caches = stack_caches_new();
     tt_controller_init(&self->base, &declaration);
     return &self->base;
 }

@@ -12,13 +12,13 @@
 
 #include "reconciler/infrastructure/stack/stack.h"
 
-enum { STACKS_DEEP_MAX = 8 };
+enum { NESTING_MAX = 8 };
 
 /* An inventory entry to prune. */
-struct leaving {
-    struct tt_holding *holding; /* borrowed */
+struct removal {
+    struct tt_inventory_entry *entry; /* borrowed */
     uint32_t dependents;        /* among the entries to prune */
-    bool is_gone;               /* in this pass or earlier */
+    bool is_done;               /* in this pass or earlier */
     bool is_kept;               /* not deleted, and blocks nothing */
     bool is_held;               /* a kept entry depends on it */
     struct tt_str needed;       /* why it is not deleted, or "" */
@@ -26,69 +26,69 @@ struct leaving {
 
 /* Reports whether a resource of another name manages the object, so that only the row is
  * removed. */
-static bool is_kept_elsewhere(const struct stack_pass *plan, const struct tt_holding *holding)
+static bool is_managed_elsewhere(const struct stack_pass *stack, const struct tt_inventory_entry *entry)
 {
-    return tt_graph_part_of(&plan->graph, &holding->ref) != NULL;
+    return tt_graph_find_object(&stack->graph, &entry->ref) != NULL;
 }
 
 /* Checks whether the resource has returned to this former object, which its current row then tracks
  * too. */
-static int check_taken_back(const struct stack_pass *plan, const struct tt_holding *holding,
-                            bool *ret_taken, struct tt_err *err)
+static int check_reused(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                            bool *ret_reused, struct tt_err *err)
 {
-    ptrdiff_t at = tt_str_find(holding->name, '@'); /* named by stack_up.c */
-    struct tt_holding own = {.item = NULL};
-    int r = at > 0 ? tt_holding_get(plan->pass->version, plan->world.arena, &plan->id,
-                                    tt_str_head(holding->name, (size_t)at), &own, err)
+    ptrdiff_t at = tt_str_find(entry->name, '@'); /* named by stack_up.c */
+    struct tt_inventory_entry own = {.item = NULL};
+    int r = at > 0 ? tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id,
+                                    tt_str_head(entry->name, (size_t)at), &own, err)
                    : TT_OK;
-    *ret_taken = r == TT_OK && own.item != NULL && tt_is_same_object(&own.ref, &holding->ref);
+    *ret_reused = r == TT_OK && own.item != NULL && tt_is_same_object(&own.ref, &entry->ref);
     return r;
 }
 
-static bool is_current(const struct stack_pass *plan, const struct tt_holding *holding)
+static bool is_current(const struct stack_pass *stack, const struct tt_inventory_entry *entry)
 {
-    const struct tt_part *part = tt_graph_part(&plan->graph, holding->name);
-    return part != NULL && tt_graph_part_of(&plan->graph, &holding->ref) == part;
+    const struct tt_stack_resource *resource = tt_graph_find(&stack->graph, entry->name);
+    return resource != NULL && tt_graph_find_object(&stack->graph, &entry->ref) == resource;
 }
 
-static int forget(struct stack_pass *plan, const struct tt_holding *holding, struct tt_err *err)
+static int remove_entry(struct stack_pass *stack, const struct tt_inventory_entry *entry, struct tt_err *err)
 {
-    if (tt_pass_has_written(plan->pass, holding->item->key)) { /* a resource has adopted it */
+    if (tt_pass_has_written(stack->pass, entry->item->key)) { /* a resource has adopted it */
         return TT_FAIL(err, TT_EBUSY, "an inventory row was just written: continuing in the next pass");
     }
-    return tt_pass_remove_row(plan->pass, TT_STR(TT_STACK_TABLE), holding->id, err);
+    return tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, err);
 }
 
-static int release(struct stack_pass *plan, const struct tt_holding *holding,
+static int release(struct stack_pass *stack, const struct tt_inventory_entry *entry,
                    const struct tt_item *item, struct tt_err *err)
 {
     struct tt_view view;
     struct tt_object object;
-    int r = tt_pass_view(plan->pass, item, &view, err);
-    r = r == TT_OK ? tt_pass_edit(plan->pass, &view, &object, err) : r;
+    int r = tt_pass_view(stack->pass, item, &view, err);
+    r = r == TT_OK ? tt_pass_edit(stack->pass, &view, &object, err) : r;
     if (r != TT_OK) {
         return r;
     }
     (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
-                         TT_STR(TT_STACK_MARK)); /* known to exist */
-    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Released", "%.*s %.*s is retained",
-                  TT_STR_ARG(holding->kind), TT_STR_ARG(holding->ref.name));
-    r = tt_pass_update(plan->pass, &view, &object, TT_PART_MAIN, err);
-    return r == TT_OK ? forget(plan, holding, err) : r;
+                         TT_STR(TT_STACK_ANNOTATION)); /* known to exist */
+    tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Released", "%.*s %.*s is retained",
+                  TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
+    r = tt_pass_update(stack->pass, &view, &object, TT_PART_MAIN, err);
+    return r == TT_OK ? remove_entry(stack, entry, err) : r;
 }
 
 /* Reports whether the Stack is being deleted with deletionPolicy: Retain. */
-static bool is_leaving_all(const struct stack_pass *plan)
+static bool retains_all(const struct stack_pass *stack)
 {
-    return tt_view_is_deleting(&plan->view) &&
-           tt_str_eq_c(tt_view_str(&plan->view, "spec.deletionPolicy"), "Retain");
+    return tt_view_is_deleting(&stack->view) &&
+           tt_str_eq_c(tt_view_str(&stack->view, "spec.deletionPolicy"), "Retain");
 }
 
 /* Keeps a dependency of a kept object, and in turn its own dependencies. */
-static int keep_held(struct leaving *leaving)
+static int keep_held(struct removal *removal)
 {
-    leaving->is_kept = true;
-    leaving->needed = TT_STR("kept: another kept resource depends on it");
+    removal->is_kept = true;
+    removal->needed = TT_STR("kept: another kept resource depends on it");
     return TT_OK;
 }
 
@@ -97,11 +97,11 @@ static int keep_held(struct leaving *leaving)
 /* Reports whether all of the Stack's resources are Ready or Drifted, which is when it prunes. */
 static bool is_settled(const struct tt_view *stack)
 {
-    yyjson_val *resource;
+    yyjson_val *item;
     size_t i, n;
-    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, resource)
+    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
     {
-        struct tt_str step = tt_json_get_str(resource, "step");
+        struct tt_str step = tt_json_get_str(item, "step");
         if (!tt_str_eq_c(step, stack_step_names[STACK_READY]) &&
             !tt_str_eq_c(step, stack_step_names[STACK_DRIFTED])) {
             return false;
@@ -111,17 +111,17 @@ static bool is_settled(const struct tt_view *stack)
 }
 
 /* Reports whether the Stack has not yet applied its current spec to the nested Stack. */
-static bool is_behind(const struct tt_view *stack, struct tt_str inner)
+static bool is_stale(const struct tt_view *stack, struct tt_str nested)
 {
-    yyjson_val *resource;
+    yyjson_val *item;
     size_t i, n;
-    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, resource)
+    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
     {
-        struct tt_str step = tt_json_get_str(resource, "step"), name = TT_STR("");
-        struct tt_str object = tt_json_get_str(resource, "object"); /* or "<namespace>/<name>" */
+        struct tt_str step = tt_json_get_str(item, "step"), name = TT_STR("");
+        struct tt_str object = tt_json_get_str(item, "object"); /* or "<namespace>/<name>" */
         while (tt_str_cut(&object, '/', &name)) {
         }
-        if (tt_str_eq_c(tt_json_get_str(resource, "kind"), "Stack") && tt_str_eq(name, inner) &&
+        if (tt_str_eq_c(tt_json_get_str(item, "kind"), "Stack") && tt_str_eq(name, nested) &&
             (tt_str_eq_c(step, stack_step_names[STACK_WAITING]) ||
              tt_str_eq_c(step, stack_step_names[STACK_FAILED]))) {
             return true;
@@ -133,37 +133,37 @@ static bool is_behind(const struct tt_view *stack, struct tt_str inner)
 }
 
 /* Reports whether the Stack may still roll back, or is rolling back. */
-static bool may_go_back(const struct tt_view *stack)
+static bool may_roll_back(const struct tt_view *stack)
 {
     int64_t generation = tt_view_i64(stack, "metadata.generation", 0);
-    int64_t good = tt_view_i64(stack, "status.lastReadyGeneration", 0);
-    return good != 0 && good != generation &&
+    int64_t last_ready = tt_view_i64(stack, "status.lastReadyGeneration", 0);
+    return last_ready != 0 && last_ready != generation &&
            tt_str_eq_c(tt_view_str(stack, "spec.failurePolicy"), "Rollback") &&
            (tt_view_i64(stack, "status.failedGeneration", 0) != generation || !is_settled(stack));
 }
 
 /* Reports whether any ancestor Stack may need the pruned objects again. Returns true if uncertain,
  * and false if this Stack is itself being deleted. */
-static bool has_undecided_outer(const struct stack_pass *plan)
+static bool has_undecided_parent(const struct stack_pass *stack)
 {
-    struct tt_view stack = plan->view;
-    if (tt_view_is_deleting(&stack)) {
+    struct tt_view parent = stack->view;
+    if (tt_view_is_deleting(&parent)) {
         return false;
     }
-    for (unsigned depth = 0; depth < STACKS_DEEP_MAX; depth++) {
+    for (unsigned depth = 0; depth < NESTING_MAX; depth++) {
         struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
                                     .resource = TT_STR(TT_STACK_PLURAL),
-                                    .name = tt_stack_mark(stack.root)};
+                                    .name = tt_stack_mark(parent.root)};
         if (ref.name.len == 0 || !tt_str_cut(&ref.name, '/', &ref.ns) || ref.name.len == 0) {
             return false;
         }
-        struct tt_str inner = stack.ref.name;
-        int r = tt_pass_get(plan->pass, &ref, &stack, NULL);
-        if (r == TT_OK && stack.item == NULL) {
+        struct tt_str nested = parent.ref.name;
+        int r = tt_pass_get(stack->pass, &ref, &parent, NULL);
+        if (r == TT_OK && parent.item == NULL) {
             return false;
         }
-        if (r != TT_OK || stack.root == NULL ||
-            (!tt_view_is_deleting(&stack) && (is_behind(&stack, inner) || may_go_back(&stack)))) {
+        if (r != TT_OK || parent.root == NULL ||
+            (!tt_view_is_deleting(&parent) && (is_stale(&parent, nested) || may_roll_back(&parent)))) {
             return true;
         }
     }
@@ -173,15 +173,15 @@ static bool has_undecided_outer(const struct stack_pass *plan)
 /* ---- protection in nested Stacks ---- */
 
 /* Reports whether the spec protects any resource. The document's depth bounds the recursion. */
-static bool says_protect(yyjson_val *stack)
+static bool spec_protects(yyjson_val *stack)
 {
-    yyjson_val *resource;
+    yyjson_val *item;
     size_t i, n;
-    yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, resource)
+    yyjson_arr_foreach(tt_json_get(stack, "spec.resources"), i, n, item)
     {
-        yyjson_val *object = yyjson_obj_get(resource, "object");
-        if (yyjson_is_true(yyjson_obj_get(resource, "protect")) ||
-            (tt_str_eq_c(tt_json_get_str(object, "kind"), "Stack") && says_protect(object))) {
+        yyjson_val *object = yyjson_obj_get(item, "object");
+        if (yyjson_is_true(yyjson_obj_get(item, "protect")) ||
+            (tt_str_eq_c(tt_json_get_str(object, "kind"), "Stack") && spec_protects(object))) {
             return true;
         }
     }
@@ -190,177 +190,177 @@ static bool says_protect(yyjson_val *stack)
 
 /* Reports whether the Stack's inventory has a protected object, regardless of its current spec.
  * Returns true if uncertain. */
-static bool has_protected(const struct stack_pass *plan, const struct tt_object_ref *stack,
+static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
                           unsigned depth)
 {
-    const struct tt_stack_id id = {stack->ns, stack->name};
+    const struct tt_stack_id id = {ref->ns, ref->name};
     struct tt_inventory inventory;
     bool is_any =
-        depth == STACKS_DEEP_MAX ||
-        tt_inventory_read(plan->pass->version, plan->world.arena, &id, &inventory, NULL) != TT_OK;
+        depth == NESTING_MAX ||
+        tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != TT_OK;
     for (size_t i = 0; !is_any && i < inventory.count; i++) {
-        const struct tt_holding *holding = &inventory.items[i];
-        bool is_stack = tt_str_eq_c(holding->ref.group, TT_STACK_GROUP) &&
-                        tt_str_eq_c(holding->ref.resource, TT_STACK_PLURAL);
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        bool is_stack = tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) &&
+                        tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL);
         is_any =
-            holding->is_protected || (is_stack && has_protected(plan, &holding->ref, depth + 1));
+            entry->is_protected || (is_stack && has_protected(stack, &entry->ref, depth + 1));
     }
     return is_any;
 }
 
 /* Reports whether the entry is a nested Stack with a protected resource. Also checks the failed
  * spec, which may not have reached the nested Stack yet. */
-static bool holds_protected(const struct stack_pass *plan, const struct tt_holding *holding,
+static bool holds_protected(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
                             yyjson_val *object)
 {
-    yyjson_val *resource;
+    yyjson_val *item;
     size_t i, n;
-    if (!tt_str_eq_c(holding->ref.group, TT_STACK_GROUP) ||
-        !tt_str_eq_c(holding->ref.resource, TT_STACK_PLURAL)) {
+    if (!tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) ||
+        !tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL)) {
         return false;
     }
-    yyjson_arr_foreach(tt_json_get(plan->view.root, "spec.resources"), i, n, resource)
+    yyjson_arr_foreach(tt_json_get(stack->view.root, "spec.resources"), i, n, item)
     {
-        if (tt_str_eq(tt_json_get_str(resource, "name"), holding->name) &&
-            says_protect(yyjson_obj_get(resource, "object"))) {
+        if (tt_str_eq(tt_json_get_str(item, "name"), entry->name) &&
+            spec_protects(yyjson_obj_get(item, "object"))) {
             return true;
         }
     }
-    return says_protect(object) || has_protected(plan, &holding->ref, 0);
+    return spec_protects(object) || has_protected(stack, &entry->ref, 0);
 }
 
 /* ---- pruning one entry ---- */
 
-enum fate { DELETED, RELEASED, KEPT };
+enum disposition { DELETED, RELEASED, KEPT };
 
-static enum fate fate_of(const struct stack_pass *plan, const struct tt_holding *holding,
+static enum disposition disposition_of(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
                          yyjson_val *object)
 {
-    bool was_there = (holding->past & TT_HOLDING_ADOPTED) != 0;
-    if (holding->is_retained || is_leaving_all(plan) || (plan->is_back && was_there)) {
+    bool was_adopted = (entry->flags & TT_INVENTORY_ADOPTED) != 0;
+    if (entry->is_retained || retains_all(stack) || (stack->is_rollback && was_adopted)) {
         return RELEASED;
     }
-    if (!plan->is_back || !(holding->is_protected || holds_protected(plan, holding, object))) {
+    if (!stack->is_rollback || !(entry->is_protected || holds_protected(stack, entry, object))) {
         return DELETED;
     }
-    return tt_view_is_deleting(&plan->view) ? RELEASED : KEPT; /* a deleted Stack cannot keep it */
+    return tt_view_is_deleting(&stack->view) ? RELEASED : KEPT; /* a deleted Stack cannot keep it */
 }
 
-static int delete (struct stack_pass *plan, struct leaving *leaving, const struct tt_item *item,
+static int delete (struct stack_pass *stack, struct removal *removal, const struct tt_item *item,
                    bool *ret_left, struct tt_err *err)
 {
-    const struct tt_holding *holding = leaving->holding;
-    bool is_gone = false;
-    int r = stack_delete_object(plan, item, &is_gone, &leaving->needed, err);
-    if (leaving->needed.len == 0) {
-        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Deleting", "%.*s: %.*s %.*s",
-                      TT_STR_ARG(holding->name), TT_STR_ARG(holding->kind),
-                      TT_STR_ARG(holding->ref.name));
+    const struct tt_inventory_entry *entry = removal->entry;
+    bool is_deleted = false;
+    int r = stack_delete_object(stack, item, &is_deleted, &removal->needed, err);
+    if (removal->needed.len == 0) {
+        tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Deleting", "%.*s: %.*s %.*s",
+                      TT_STR_ARG(entry->name), TT_STR_ARG(entry->kind),
+                      TT_STR_ARG(entry->ref.name));
     }
-    *ret_left = !is_gone;
-    return r == TT_OK && is_gone ? forget(plan, holding, err) : r;
+    *ret_left = !is_deleted;
+    return r == TT_OK && is_deleted ? remove_entry(stack, entry, err) : r;
 }
 
 /* Deletes, releases or keeps the entry's object. Sets *ret_left if deletion is still pending. */
-static int take_down(struct stack_pass *plan, struct leaving *leaving, bool *ret_left,
+static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *ret_left,
                      struct tt_err *err)
 {
-    const struct tt_holding *holding = leaving->holding;
+    const struct tt_inventory_entry *entry = removal->entry;
     const struct tt_item *item = NULL;
     yyjson_val *object = NULL;
-    int r = stack_check_room(plan, err);
-    r = r == TT_OK ? tt_world_get(&plan->world, &holding->ref, &item, &object, err) : r;
+    int r = stack_check_capacity(stack, err);
+    r = r == TT_OK ? tt_world_get(&stack->world, &entry->ref, &item, &object, err) : r;
     *ret_left = false;
     if (r != TT_OK) {
         return r;
     }
-    if (item == NULL || !tt_is_marked_by(object, &plan->id)) {
-        return forget(plan, holding, err);
+    if (item == NULL || !tt_is_marked_by(object, &stack->id)) {
+        return remove_entry(stack, entry, err);
     }
-    if (tt_pass_has_written(plan->pass, item->key)) {
+    if (tt_pass_has_written(stack->pass, item->key)) {
         return TT_FAIL(err, TT_EBUSY, "two inventory rows refer to one object: continuing in the next pass");
     }
-    if (plan->is_awaiting) {
-        leaving->is_kept = true;
-        leaving->needed = TT_STR("kept for now: the parent stack has not finished applying its newest spec and may still need it");
+    if (stack->awaits_parent) {
+        removal->is_kept = true;
+        removal->needed = TT_STR("kept for now: the parent stack has not finished applying its newest spec and may still need it");
         return TT_OK;
     }
-    enum fate fate = fate_of(plan, holding, object);
-    if (fate == RELEASED) {
-        return release(plan, holding, item, err);
+    enum disposition disposition = disposition_of(stack, entry, object);
+    if (disposition == RELEASED) {
+        return release(stack, entry, item, err);
     }
-    if (fate == KEPT) {
-        leaving->is_kept = true;
-        leaving->needed = TT_STR("kept: the active spec does not list it, but it or a nested resource is protected");
+    if (disposition == KEPT) {
+        removal->is_kept = true;
+        removal->needed = TT_STR("kept: the active spec does not list it, but it or a nested resource is protected");
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;
-    return *ret_left ? TT_OK : delete (plan, leaving, item, ret_left, err);
+    return *ret_left ? TT_OK : delete (stack, removal, item, ret_left, err);
 }
 
-static int by_name(const void *name, const void *leaving)
+static int by_name(const void *name, const void *removal)
 {
     return tt_str_cmp(*(const struct tt_str *)name,
-                      ((const struct leaving *)leaving)->holding->name);
+                      ((const struct removal *)removal)->entry->name);
 }
 
 /* The entries to prune, and their order. */
-struct departure {
-    struct leaving *all;    /* sorted by name */
+struct pruning {
+    struct removal *all;    /* sorted by name */
     size_t count;
-    struct leaving **ready; /* queue of entries without remaining dependents */
+    struct removal **ready; /* queue of entries without remaining dependents */
     size_t ready_count;
 };
 
 /* Adds `change` to the dependent count of each of the entry's dependencies. */
-static void change_dependents(struct departure *departure, const struct leaving *leaving,
+static void change_dependents(struct pruning *pruning, const struct removal *removal,
                               int change)
 {
     yyjson_val *need;
     size_t i, n;
-    yyjson_arr_foreach(leaving->holding->needs, i, n, need)
+    yyjson_arr_foreach(removal->entry->needs, i, n, need)
     {
         struct tt_str name = tt_json_str_of(need);
-        struct leaving *needed =
-            bsearch(&name, departure->all, departure->count, sizeof *departure->all, by_name);
+        struct removal *needed =
+            bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
         if (needed != NULL) {
             needed->dependents += (uint32_t)change;
-            needed->is_held |= leaving->is_kept;
+            needed->is_held |= removal->is_kept;
             if (change < 0 && needed->dependents == 0) {
-                departure->ready[departure->ready_count++] = needed;
+                pruning->ready[pruning->ready_count++] = needed;
             }
         }
     }
 }
 
-static void tell(struct stack_pass *plan, const struct leaving *leaving)
+static void report_removal(struct stack_pass *stack, const struct removal *removal)
 {
-    plan->states[plan->state_count++] = (struct stack_state){
-        .name = leaving->holding->name,
-        .kind = leaving->holding->kind,
-        .ref = leaving->holding->ref,
-        .step = leaving->is_kept ? STACK_READY : STACK_DELETING,
-        .message = leaving->dependents > 0
-                       ? stack_say(plan, "waiting for %u dependents", leaving->dependents)
-                       : leaving->needed};
+    stack->states[stack->state_count++] = (struct stack_state){
+        .name = removal->entry->name,
+        .kind = removal->entry->kind,
+        .ref = removal->entry->ref,
+        .step = removal->is_kept ? STACK_READY : STACK_DELETING,
+        .message = removal->dependents > 0
+                       ? stack_printf(stack, "waiting for %u dependents", removal->dependents)
+                       : removal->needed};
 }
 
 /* Extends stack->states for the pruned entries, which follow the graph's resources. */
-static bool make_states(struct stack_pass *plan, size_t count)
+static bool extend_states(struct stack_pass *stack, size_t count)
 {
     struct stack_state *states =
-        tt_arena_alloc(plan->pass->arena, (plan->state_count + count + 1) * sizeof *states);
-    if (states != NULL && plan->state_count > 0) {
-        memcpy(states, plan->states, plan->state_count * sizeof *states);
+        tt_arena_alloc(stack->pass->arena, (stack->state_count + count + 1) * sizeof *states);
+    if (states != NULL && stack->state_count > 0) {
+        memcpy(states, stack->states, stack->state_count * sizeof *states);
     }
-    plan->states = states;
+    stack->states = states;
     return states != NULL;
 }
 
 static int by_object(const void *a, const void *b)
 {
-    const struct tt_object_ref *x = &(*(struct leaving *const *)a)->holding->ref;
-    const struct tt_object_ref *y = &(*(struct leaving *const *)b)->holding->ref;
+    const struct tt_object_ref *x = &(*(struct removal *const *)a)->entry->ref;
+    const struct tt_object_ref *y = &(*(struct removal *const *)b)->entry->ref;
     int order = tt_str_cmp(x->name, y->name);
     order = order != 0 ? order : tt_str_cmp(x->resource, y->resource);
     order = order != 0 ? order : tt_str_cmp(x->ns, y->ns);
@@ -369,46 +369,46 @@ static int by_object(const void *a, const void *b)
 
 /* Merges the retention settings of rows for the same object. A row can outlive its deleted object,
  * which another resource may then recreate. */
-static void unite(struct departure *departure)
+static void merge_duplicates(struct pruning *pruning)
 {
-    struct leaving **sorted = departure->ready; /* scratch space until the queue is filled */
-    for (size_t i = 0; i < departure->count; i++) {
-        sorted[i] = &departure->all[i];
+    struct removal **sorted = pruning->ready; /* scratch space until the queue is filled */
+    for (size_t i = 0; i < pruning->count; i++) {
+        sorted[i] = &pruning->all[i];
     }
-    qsort(sorted, departure->count, sizeof *sorted, by_object);
-    for (size_t i = 1; i < departure->count; i++) {
-        struct tt_holding *a = sorted[i - 1]->holding, *b = sorted[i]->holding;
+    qsort(sorted, pruning->count, sizeof *sorted, by_object);
+    for (size_t i = 1; i < pruning->count; i++) {
+        struct tt_inventory_entry *a = sorted[i - 1]->entry, *b = sorted[i]->entry;
         if (tt_is_same_object(&a->ref, &b->ref)) {
             a->is_retained = b->is_retained = a->is_retained || b->is_retained;
             a->is_protected = b->is_protected = a->is_protected || b->is_protected;
-            a->past = b->past = a->past | b->past;
+            a->flags = b->flags = a->flags | b->flags;
         }
     }
 }
 
-static int find_leaving(struct stack_pass *plan, struct departure *ret, struct tt_err *err)
+static int find_removals(struct stack_pass *stack, struct pruning *ret, struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_read(plan->pass->version, plan->pass->arena, &plan->id, &inventory, err);
+    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     if (r != TT_OK) {
         return r;
     }
     size_t count = inventory.count + 1;
-    *ret = (struct departure){
-        .all = tt_arena_alloc(plan->pass->arena, count * sizeof *ret->all),
-        .ready = tt_arena_alloc(plan->pass->arena, count * sizeof(struct leaving *))};
+    *ret = (struct pruning){
+        .all = tt_arena_alloc(stack->pass->arena, count * sizeof *ret->all),
+        .ready = tt_arena_alloc(stack->pass->arena, count * sizeof(struct removal *))};
     if (ret->all == NULL || ret->ready == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
     }
     for (size_t i = 0; i < inventory.count; i++) { /* preserves the order by name */
-        if (!is_current(plan, &inventory.items[i])) {
-            tt_stay_heed(plan->view.root, &inventory.items[i]);
+        if (!is_current(stack, &inventory.items[i])) {
+            tt_retention_apply(stack->view.root, &inventory.items[i]);
             ret->all[ret->count++] =
-                (struct leaving){.holding = &inventory.items[i], .needed = TT_STR("")};
+                (struct removal){.entry = &inventory.items[i], .needed = TT_STR("")};
         }
     }
-    unite(ret);
-    plan->is_awaiting = ret->count > 0 && has_undecided_outer(plan);
+    merge_duplicates(ret);
+    stack->awaits_parent = ret->count > 0 && has_undecided_parent(stack);
     for (size_t i = 0; i < ret->count; i++) {
         change_dependents(ret, &ret->all[i], 1);
     }
@@ -417,37 +417,37 @@ static int find_leaving(struct stack_pass *plan, struct departure *ret, struct t
             ret->ready[ret->ready_count++] = &ret->all[i];
         }
     }
-    return make_states(plan, ret->count) ? TT_OK
+    return extend_states(stack, ret->count) ? TT_OK
                                          : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
 
-int stack_take_down(struct stack_pass *plan, size_t *ret_left, struct tt_err *err)
+int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err)
 {
-    struct departure departure;
-    int r = find_leaving(plan, &departure, err);
+    struct pruning pruning;
+    int r = find_removals(stack, &pruning, err);
     *ret_left = 0;
-    for (size_t i = 0; r == TT_OK && i < departure.ready_count; i++) {
-        struct leaving *leaving = departure.ready[i];
-        bool is_left = false, is_taken = false;
-        r = check_taken_back(plan, leaving->holding, &is_taken, err);
+    for (size_t i = 0; r == TT_OK && i < pruning.ready_count; i++) {
+        struct removal *removal = pruning.ready[i];
+        bool is_left = false, is_reused = false;
+        r = check_reused(stack, removal->entry, &is_reused, err);
         if (r == TT_OK) {
-            r = is_taken || is_kept_elsewhere(plan, leaving->holding)
-                    ? forget(plan, leaving->holding, err)
-                : leaving->is_held ? keep_held(leaving)
-                                   : take_down(plan, leaving, &is_left, err);
+            r = is_reused || is_managed_elsewhere(stack, removal->entry)
+                    ? remove_entry(stack, removal->entry, err)
+                : removal->is_held ? keep_held(removal)
+                                   : prune_entry(stack, removal, &is_left, err);
         }
-        leaving->is_gone = r == TT_OK && !is_left;
-        if (leaving->is_gone) {
-            change_dependents(&departure, leaving, -1);
+        removal->is_done = r == TT_OK && !is_left;
+        if (removal->is_done) {
+            change_dependents(&pruning, removal, -1);
         }
-        tt_arena_reset(plan->world.arena);
+        tt_arena_reset(stack->world.arena);
     }
-    for (size_t i = 0; r == TT_OK && i < departure.count; i++) {
-        const struct leaving *leaving = &departure.all[i];
-        if (!leaving->is_gone || leaving->is_kept) {
-            tell(plan, leaving);
+    for (size_t i = 0; r == TT_OK && i < pruning.count; i++) {
+        const struct removal *removal = &pruning.all[i];
+        if (!removal->is_done || removal->is_kept) {
+            report_removal(stack, removal);
         }
-        *ret_left += !leaving->is_gone;
+        *ret_left += !removal->is_done;
     }
     return r;
 }

@@ -13,9 +13,9 @@
 #include "base/map.h"
 #include "reconciler/infrastructure/stack/stack.h"
 
-struct tt_map *stack_memories_new(void); /* by Stack key; owned by the caller */
+struct tt_map *stack_caches_new(void); /* by Stack key; owned by the caller */
 /* Sets stack->is_cached; call it after reading the graph. A cached resource can be skipped unless
  * this pass writes one of its dependencies. */
-void stack_recall(struct tt_map *memories, struct stack_pass *plan);
+void stack_load_cache(struct tt_map *caches, struct stack_pass *stack);
 
 #endif

@@ -13,7 +13,7 @@
 
 #include "reconciler/infrastructure/stack/stack.h"
 
-struct stack_reading {
+struct stack_parsed {
     const struct tt_item *item; /* a reference to the Stack; NULL if empty */
     struct tt_kinds *kinds;     /* a reference; used to read the graph */
     struct tt_arena *arena;     /* owned; holds the members below */
@@ -22,11 +22,11 @@ struct stack_reading {
     struct tt_graph graph;
 };
 /* Loads the Stack into stack->view, and also its graph if it is cached. */
-int stack_reading_get(const struct stack_reading *reading, struct stack_pass *plan,
+int stack_parsed_get(const struct stack_parsed *parsed, struct stack_pass *stack,
                       const struct tt_object_ref *ref, struct tt_err *err) TT_MUST_USE;
 /* Caches the Stack at the end of a pass that was cut short, and otherwise evicts it. */
-void stack_reading_end(struct stack_reading *reading, const struct stack_pass *plan,
+void stack_parsed_end(struct stack_parsed *parsed, const struct stack_pass *stack,
                        bool is_cut_short);
-void stack_reading_drop(struct stack_reading *reading); /* accepts an empty cache */
+void stack_parsed_drop(struct stack_parsed *parsed); /* accepts an empty cache */
 
 #endif

@@ -14,11 +14,11 @@ const char *const stack_step_names[] = {
     [STACK_DELETING] = "Deleting",
 };
 
-yyjson_val *stack_told(const struct stack_pass *plan, struct tt_str name)
+yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name)
 {
     yyjson_val *old;
     size_t i, n;
-    yyjson_arr_foreach(tt_json_get(plan->view.root, "status.resources"), i, n, old)
+    yyjson_arr_foreach(tt_json_get(stack->view.root, "status.resources"), i, n, old)
     {
         if (tt_str_eq(tt_json_get_str(old, "name"), name)) {
             return old;
@@ -27,36 +27,36 @@ yyjson_val *stack_told(const struct stack_pass *plan, struct tt_str name)
     return NULL;
 }
 
-uint64_t stack_since(const struct stack_pass *plan, const struct stack_state *state)
+uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state)
 {
-    yyjson_val *old = stack_told(plan, state->name);
+    yyjson_val *old = stack_last_status(stack, state->name);
     uint64_t since_ms = 0;
     bool is_same = tt_str_eq_c(tt_json_get_str(old, "step"), stack_step_names[state->step]) &&
                    tt_str_eq(tt_json_get_str(old, "waitsFor"), state->waits_for);
     return is_same && tt_time_parse(tt_json_get_str(old, "since"), &since_ms) ? since_ms : 0;
 }
 
-uint64_t stack_begun(const struct stack_pass *plan)
+uint64_t stack_start_time(const struct stack_pass *stack)
 {
     uint64_t since_ms = 0;
-    bool is_seen = tt_view_i64(&plan->view, "status.observedGeneration", 0) ==
-                   tt_view_i64(&plan->view, "metadata.generation", 0);
-    return is_seen && tt_time_parse(tt_view_str(&plan->view, "status.observedSince"), &since_ms)
+    bool is_seen = tt_view_i64(&stack->view, "status.observedGeneration", 0) ==
+                   tt_view_i64(&stack->view, "metadata.generation", 0);
+    return is_seen && tt_time_parse(tt_view_str(&stack->view, "status.observedSince"), &since_ms)
                ? since_ms
-               : plan->pass->now_ms;
+               : stack->pass->now_ms;
 }
 
-static bool add_state(const struct stack_pass *plan, yyjson_mut_doc *doc, yyjson_mut_val *list,
+static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjson_mut_val *list,
                       const struct stack_state *state)
 {
     char text[TT_TIME_TEXT_SIZE];
-    uint64_t since_ms = stack_since(plan, state);
+    uint64_t since_ms = stack_since(stack, state);
     struct tt_str since =
-        tt_str(text, tt_time_format(since_ms > 0 ? since_ms : plan->pass->now_ms, text));
+        tt_str(text, tt_time_format(since_ms > 0 ? since_ms : stack->pass->now_ms, text));
     yyjson_mut_val *item = yyjson_mut_obj(doc);
-    bool is_near = state->ref.ns.len == 0 || tt_str_eq(state->ref.ns, plan->id.ns);
-    struct tt_str object = is_near ? state->ref.name
-                                   : stack_say(plan, "%.*s/%.*s", TT_STR_ARG(state->ref.ns),
+    bool is_local = state->ref.ns.len == 0 || tt_str_eq(state->ref.ns, stack->id.ns);
+    struct tt_str object = is_local ? state->ref.name
+                                   : stack_printf(stack, "%.*s/%.*s", TT_STR_ARG(state->ref.ns),
                                                TT_STR_ARG(state->ref.name));
     return tt_json_put_str(doc, item, TT_STR("name"), state->name) &&
            tt_json_put_str(doc, item, TT_STR("kind"), state->kind) &&
@@ -73,15 +73,15 @@ static bool add_state(const struct stack_pass *plan, yyjson_mut_doc *doc, yyjson
            yyjson_mut_arr_append(list, item);
 }
 
-static bool put_states(const struct stack_pass *plan, struct tt_object *object)
+static bool put_states(const struct stack_pass *stack, struct tt_object *object)
 {
     yyjson_mut_val *list = yyjson_mut_arr(object->doc);
-    bool is_large = plan->state_count > LISTED_MAX, ok = list != NULL;
-    size_t listed = 0, parts = plan->graph.part_count;
-    for (size_t i = 0; ok && i < plan->state_count && listed < LISTED_MAX; i++) {
-        const struct stack_state *state = &plan->states[i < parts ? plan->graph.order[i] : i];
+    bool is_large = stack->state_count > LISTED_MAX, ok = list != NULL;
+    size_t listed = 0, resources = stack->graph.resource_count;
+    for (size_t i = 0; ok && i < stack->state_count && listed < LISTED_MAX; i++) {
+        const struct stack_state *state = &stack->states[i < resources ? stack->graph.order[i] : i];
         if (!is_large || state->step != STACK_READY) {
-            ok = add_state(plan, object->doc, list, state);
+            ok = add_state(stack, object->doc, list, state);
             listed++;
         }
     }
@@ -89,22 +89,22 @@ static bool put_states(const struct stack_pass *plan, struct tt_object *object)
 }
 
 /* Returns the Ready condition, based on the first resource in the most severe step. */
-static struct tt_condition summary(const struct stack_pass *plan)
+static struct tt_condition summary(const struct stack_pass *stack)
 {
-    if (plan->failure.len > 0) {
+    if (stack->failure.len > 0) {
         return (struct tt_condition){
             "Ready", "False", "RolledBack",
-            stack_say(plan, "rolled back to generation %lld because %lld failed: %.*s",
-                      (long long)plan->good, (long long)plan->generation,
-                      TT_STR_ARG(plan->failure))};
+            stack_printf(stack, "rolled back to generation %lld because %lld failed: %.*s",
+                      (long long)stack->last_ready, (long long)stack->generation,
+                      TT_STR_ARG(stack->failure))};
     }
     const struct stack_state *first = NULL;
-    static const enum stack_step by_weight[] = {STACK_FAILED,      STACK_DELETING, STACK_DRIFTED,
+    static const enum stack_step by_severity[] = {STACK_FAILED,      STACK_DELETING, STACK_DRIFTED,
                                                 STACK_REPLACING,   STACK_CREATING, STACK_UPDATING,
                                                 STACK_PROGRESSING, STACK_WAITING};
-    for (size_t w = 0; first == NULL && w < sizeof by_weight / sizeof by_weight[0]; w++) {
-        for (size_t i = 0; first == NULL && i < plan->state_count; i++) {
-            first = plan->states[i].step == by_weight[w] ? &plan->states[i] : NULL;
+    for (size_t w = 0; first == NULL && w < sizeof by_severity / sizeof by_severity[0]; w++) {
+        for (size_t i = 0; first == NULL && i < stack->state_count; i++) {
+            first = stack->states[i].step == by_severity[w] ? &stack->states[i] : NULL;
         }
     }
     if (first == NULL) {
@@ -113,22 +113,22 @@ static struct tt_condition summary(const struct stack_pass *plan)
     }
     return (struct tt_condition){
         "Ready", "False", stack_step_names[first->step],
-        first->message.len > 0 ? stack_say(plan, "%.*s: %.*s", TT_STR_ARG(first->name),
+        first->message.len > 0 ? stack_printf(stack, "%.*s: %.*s", TT_STR_ARG(first->name),
                                            TT_STR_ARG(tt_utf8_head(first->message, MESSAGE_MAX)))
                                : first->name};
 }
 
 /* Writes the outputs. An invalid output sets `ready` to False, unless it already is. */
-static int put_outputs(const struct stack_pass *plan, struct tt_object *object,
+static int put_outputs(const struct stack_pass *stack, struct tt_object *object,
                        struct tt_condition *ready, struct tt_err *err)
 {
     yyjson_mut_val *outputs = NULL;
     const char *why = NULL;
-    yyjson_val *wanted = yyjson_obj_get(plan->spec, "outputs");
-    int r = tt_stack_outputs(&plan->world, wanted, object->doc, &outputs, &why, err);
+    yyjson_val *desired = yyjson_obj_get(stack->spec, "outputs");
+    int r = tt_stack_outputs(&stack->world, desired, object->doc, &outputs, &why, err);
     if (why != NULL && strcmp(ready->status, "True") == 0) {
         *ready = (struct tt_condition){"Ready", "False", stack_step_names[STACK_FAILED],
-                                       stack_say(plan, "%s", why)};
+                                       stack_printf(stack, "%s", why)};
     }
     if (r == TT_OK && outputs == NULL) {
         (void)tt_json_remove_path(object->root, "status.outputs"); /* may be absent */
@@ -140,53 +140,53 @@ static int put_outputs(const struct stack_pass *plan, struct tt_object *object,
 }
 
 /* Writes the rollback state: the last ready generation, and whether this one has failed. */
-static bool put_history(const struct stack_pass *plan, struct tt_object *object)
+static bool put_history(const struct stack_pass *stack, struct tt_object *object)
 {
     bool ok =
-        plan->good == 0 || tt_json_set(object->doc, object->root, "status.lastReadyGeneration",
-                                       yyjson_mut_sint(object->doc, plan->good));
-    if (plan->failure.len == 0) {
+        stack->last_ready == 0 || tt_json_set(object->doc, object->root, "status.lastReadyGeneration",
+                                       yyjson_mut_sint(object->doc, stack->last_ready));
+    if (stack->failure.len == 0) {
         (void)tt_json_remove_path(object->root, "status.failedGeneration"); /* may be absent */
         (void)tt_json_remove_path(object->root, "status.failure");
         return ok;
     }
     return ok &&
            tt_json_set(object->doc, object->root, "status.failedGeneration",
-                       yyjson_mut_sint(object->doc, plan->generation)) &&
-           tt_json_set_str(object->doc, object->root, "status.failure", plan->failure);
+                       yyjson_mut_sint(object->doc, stack->generation)) &&
+           tt_json_set_str(object->doc, object->root, "status.failure", stack->failure);
 }
 
-int stack_write_status(struct stack_pass *plan, struct tt_str idle, struct tt_err *err)
+int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err)
 {
     struct tt_object object;
-    bool is_suspended = yyjson_is_true(tt_json_get(plan->view.root, "spec.suspend"));
+    bool is_suspended = yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"));
     struct tt_condition ready = {"Ready", "False", is_suspended ? "Suspended" : "Invalid", idle};
-    int64_t generation = tt_view_i64(&plan->view, "metadata.generation", 0);
+    int64_t generation = tt_view_i64(&stack->view, "metadata.generation", 0);
     char since[TT_TIME_TEXT_SIZE];
-    int r = tt_pass_edit_status(plan->pass, &plan->view, &object, err);
+    int r = tt_pass_edit_status(stack->pass, &stack->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
     if (idle.len == 0) {
         struct tt_str progress =
-            tt_view_is_deleting(&plan->view)
-                ? stack_say(plan, "%zu left", plan->state_count)
-                : stack_say(plan, "%zu/%u", plan->ready_count, plan->graph.part_count);
-        ready = summary(plan);
-        r = put_outputs(plan, &object, &ready, err);
+            tt_view_is_deleting(&stack->view)
+                ? stack_printf(stack, "%zu left", stack->state_count)
+                : stack_printf(stack, "%zu/%u", stack->ready_count, stack->graph.resource_count);
+        ready = summary(stack);
+        r = put_outputs(stack, &object, &ready, err);
         if (r == TT_OK &&
-            (!put_states(plan, &object) || !put_history(plan, &object) ||
+            (!put_states(stack, &object) || !put_history(stack, &object) ||
              !tt_json_set_str(object.doc, object.root, "status.progress", progress))) {
             return TT_TOO_LARGE(err, "the stack status");
         }
     }
-    bool ok = tt_object_set_condition(&object, &ready, plan->pass->now_ms, false) &&
+    bool ok = tt_object_set_condition(&object, &ready, stack->pass->now_ms, false) &&
               tt_json_set_str(object.doc, object.root, "status.observedSince",
-                              tt_str(since, tt_time_format(stack_begun(plan), since))) &&
+                              tt_str(since, tt_time_format(stack_start_time(stack), since))) &&
               tt_json_set(object.doc, object.root, "status.observedGeneration",
                           yyjson_mut_sint(object.doc, generation));
     if (r != TT_OK || !ok) {
         return r != TT_OK ? r : TT_TOO_LARGE(err, "the stack status");
     }
-    return tt_pass_put_status(plan->pass, &plan->view, &object, err);
+    return tt_pass_put_status(stack->pass, &stack->view, &object, err);
 }

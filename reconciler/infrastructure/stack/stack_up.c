@@ -13,92 +13,92 @@
 
 enum { ROW_SIZE_MAX = 64 << 10 };
 
-static struct stack_state *state_of(struct stack_pass *plan, const struct tt_part *part)
+static struct stack_state *state_of(struct stack_pass *stack, const struct tt_stack_resource *resource)
 {
-    return &plan->states[part - plan->graph.parts];
+    return &stack->states[resource - stack->graph.resources];
 }
 
-static void say(struct stack_state *state, enum stack_step step, struct tt_str message)
+static void set_step(struct stack_state *state, enum stack_step next, struct tt_str message)
 {
-    state->step = step;
+    state->step = next;
     state->message = message;
 }
 
 /* ---- inventory rows ---- */
 
 /* Reports whether the entry's object has the resource's kind and base name. */
-static bool is_predecessor(const struct tt_part *part, const struct tt_holding *holding)
+static bool is_predecessor(const struct tt_stack_resource *resource, const struct tt_inventory_entry *entry)
 {
-    struct tt_part old = *part;
-    tt_graph_place(&old, &holding->ref, holding->first);
-    return tt_is_same_object(&old.ref, &holding->ref);
+    struct tt_stack_resource old = *resource;
+    tt_graph_bind(&old, &entry->ref, entry->base_name);
+    return tt_is_same_object(&old.ref, &entry->ref);
 }
 
 /* Moves a resource's former object to its own row, which no resource names, so that it is pruned
  * once everything else is ready. The spec that replaces the object may also be the first to retain
  * it. */
-static int set_aside(struct stack_pass *plan, const struct tt_part *part,
-                     const struct tt_holding *holding, struct tt_err *err)
+static int set_aside(struct stack_pass *stack, const struct tt_stack_resource *resource,
+                     const struct tt_inventory_entry *entry, struct tt_err *err)
 {
-    struct tt_str row = holding->item->value.bytes;
-    bool is_news = part->is_retained && !holding->is_retained && is_predecessor(part, holding);
+    struct tt_str row = entry->item->value.bytes;
+    bool is_newly_retained = resource->is_retained && !entry->is_retained && is_predecessor(resource, entry);
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
     TT_ASSERT(row.len > 2 && row.ptr[row.len - 1] == '}');
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
-    tt_buf_printf(&id, "%.*s@%.*s.%.*s.%.*s.%.*s", TT_STR_ARG(holding->id), /* unique per object */
-                  TT_STR_ARG(holding->ref.resource), TT_STR_ARG(holding->ref.group),
-                  TT_STR_ARG(holding->ref.ns), TT_STR_ARG(holding->ref.name));
+    tt_buf_printf(&id, "%.*s@%.*s.%.*s.%.*s.%.*s", TT_STR_ARG(entry->id), /* unique per object */
+                  TT_STR_ARG(entry->ref.resource), TT_STR_ARG(entry->ref.group),
+                  TT_STR_ARG(entry->ref.ns), TT_STR_ARG(entry->ref.name));
     tt_buf_str(&json, tt_str_head(row, row.len - 1));
-    tt_buf_c(&json, is_news ? ",\"retain\":true}" : "}");
-    return tt_pass_put_row(plan->pass, TT_STR(TT_STACK_TABLE), tt_buf_view(&id), &json, err);
+    tt_buf_c(&json, is_newly_retained ? ",\"retain\":true}" : "}");
+    return tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), tt_buf_view(&id), &json, err);
 }
 
 /* Reads the resource's inventory entry. ret_entry->item is NULL if there is none. */
-static int get_row(const struct stack_pass *plan, const struct tt_part *part,
-                   struct tt_holding *ret_holding, struct tt_err *err)
+static int get_row(const struct stack_pass *stack, const struct tt_stack_resource *resource,
+                   struct tt_inventory_entry *ret_entry, struct tt_err *err)
 {
-    return tt_holding_get(plan->pass->version, plan->world.arena, &plan->id, part->name,
-                          ret_holding, err);
+    return tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id, resource->name,
+                          ret_entry, err);
 }
 
 /* Reports whether the resource has moved to another object and no other resource manages the old
  * one. */
-static bool is_left(const struct stack_pass *plan, const struct tt_part *part,
-                    const struct tt_holding *holding)
+static bool is_abandoned(const struct stack_pass *stack, const struct tt_stack_resource *resource,
+                    const struct tt_inventory_entry *entry)
 {
-    if (holding->item == NULL || tt_is_same_object(&holding->ref, &part->ref)) {
+    if (entry->item == NULL || tt_is_same_object(&entry->ref, &resource->ref)) {
         return false;
     }
-    const struct tt_part *keeper = tt_graph_part_of(&plan->graph, &holding->ref);
-    return keeper == NULL || tt_str_eq(keeper->name, part->name);
+    const struct tt_stack_resource *owner = tt_graph_find_object(&stack->graph, &entry->ref);
+    return owner == NULL || tt_str_eq(owner->name, resource->name);
 }
 
 /* Takes over an object from another resource of this Stack: inherits its ADOPTED flag and removes
  * the rows of unlisted resources. Only one row can be removed per call; of several, the one with
  * the flag remains for the next pass. */
-static int take_over(struct stack_pass *plan, const struct tt_part *part, unsigned *ret_past,
+static int inherit_object(struct stack_pass *stack, const struct tt_stack_resource *resource, unsigned *ret_flags,
                      struct tt_err *err)
 {
     struct tt_inventory inventory = {0};
-    const struct tt_holding *old = NULL;
+    const struct tt_inventory_entry *old = NULL;
     size_t count = 0;
-    int r = tt_inventory_read(plan->pass->version, plan->world.arena, &plan->id, &inventory, err);
-    *ret_past = 0;
+    int r = tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
+    *ret_flags = 0;
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
-        const struct tt_holding *holding = &inventory.items[i];
-        if (!tt_is_same_object(&holding->ref, &part->ref)) {
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        if (!tt_is_same_object(&entry->ref, &resource->ref)) {
             continue;
         }
-        *ret_past |= holding->past & TT_HOLDING_ADOPTED;
-        if (tt_graph_part(&plan->graph, holding->name) == NULL) {
-            old = old == NULL || (old->past & TT_HOLDING_ADOPTED) ? holding : old;
+        *ret_flags |= entry->flags & TT_INVENTORY_ADOPTED;
+        if (tt_graph_find(&stack->graph, entry->name) == NULL) {
+            old = old == NULL || (old->flags & TT_INVENTORY_ADOPTED) ? entry : old;
             count++;
         }
     }
     if (r == TT_OK && old != NULL) {
-        r = tt_pass_remove_row(plan->pass, TT_STR(TT_STACK_TABLE), old->id, err);
+        r = tt_pass_remove_row(stack->pass, TT_STR(TT_STACK_TABLE), old->id, err);
     }
     return r == TT_OK && count > 1 ? TT_FAIL(err, TT_EBUSY, "more inventory rows to remove: continuing in the next pass")
                                    : r;
@@ -106,42 +106,42 @@ static int take_over(struct stack_pass *plan, const struct tt_part *part, unsign
 
 /* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
  * object; TT_INVENTORY_CREATED clears earlier flags. */
-static int remember(struct stack_pass *plan, const struct tt_part *part, unsigned past,
+static int write_row(struct stack_pass *stack, const struct tt_stack_resource *resource, unsigned flags,
                     struct tt_err *err)
 {
-    struct tt_holding holding;
+    struct tt_inventory_entry entry;
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
-    int r = get_row(plan, part, &holding, err);
+    int r = get_row(stack, resource, &entry, err);
     if (r != TT_OK) {
         return r;
     }
-    bool is_same = holding.item != NULL && tt_is_same_object(&holding.ref, &part->ref);
-    unsigned before = is_same ? holding.past & TT_HOLDING_ADOPTED : 0;
-    if (!is_same && !(past & (TT_HOLDING_MADE | TT_HOLDING_ADOPTED))) { /* already managed by this Stack */
-        r = stack_check_room(plan, err);
-        r = r == TT_OK ? take_over(plan, part, &before, err) : r;
+    bool is_same = entry.item != NULL && tt_is_same_object(&entry.ref, &resource->ref);
+    unsigned before = is_same ? entry.flags & TT_INVENTORY_ADOPTED : 0;
+    if (!is_same && !(flags & (TT_INVENTORY_CREATED | TT_INVENTORY_ADOPTED))) { /* already managed by this Stack */
+        r = stack_check_capacity(stack, err);
+        r = r == TT_OK ? inherit_object(stack, resource, &before, err) : r;
     }
-    past |= past & TT_HOLDING_MADE ? 0 : before;
-    tt_holding_write(&plan->id, &plan->graph, part, past, &id, &json);
-    if (holding.item != NULL && tt_str_eq(holding.item->value.bytes, tt_buf_view(&json))) {
+    flags |= flags & TT_INVENTORY_CREATED ? 0 : before;
+    tt_inventory_write(&stack->id, &stack->graph, resource, flags, &id, &json);
+    if (entry.item != NULL && tt_str_eq(entry.item->value.bytes, tt_buf_view(&json))) {
         return TT_OK;
     }
-    r = r == TT_OK ? stack_check_room(plan, err) : r;
-    plan->has_moved |= holding.item != NULL && !is_same;
-    if (r == TT_OK && is_left(plan, part, &holding)) {
-        r = set_aside(plan, part, &holding, err);
+    r = r == TT_OK ? stack_check_capacity(stack, err) : r;
+    stack->has_moved |= entry.item != NULL && !is_same;
+    if (r == TT_OK && is_abandoned(stack, resource, &entry)) {
+        r = set_aside(stack, resource, &entry, err);
     }
     return r == TT_OK
-               ? tt_pass_put_row(plan->pass, TT_STR(TT_STACK_TABLE), tt_buf_view(&id), &json, err)
+               ? tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), tt_buf_view(&id), &json, err)
                : r;
 }
 
 /* Copies the resource's settings to the row of an unlisted resource for the same object. Reads all
  * rows, so call it only if this Stack owns the object. */
-static int keep_row_of_other(struct stack_pass *plan, const struct tt_part *part,
+static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
                              struct tt_err *err)
 {
     struct tt_inventory inventory = {0};
@@ -149,20 +149,20 @@ static int keep_row_of_other(struct stack_pass *plan, const struct tt_part *part
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
-    int r = tt_inventory_read(plan->pass->version, plan->world.arena, &plan->id, &inventory, err);
+    int r = tt_inventory_read(stack->pass->version, stack->world.arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
-        const struct tt_holding *holding = &inventory.items[i];
-        if (!tt_is_same_object(&holding->ref, &part->ref) ||
-            tt_graph_part(&plan->graph, holding->name) != NULL) {
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        if (!tt_is_same_object(&entry->ref, &resource->ref) ||
+            tt_graph_find(&stack->graph, entry->name) != NULL) {
             continue;
         }
-        tt_holding_write(&plan->id, &plan->graph, part, holding->past, &id, &json);
-        if (tt_str_eq(holding->item->value.bytes, tt_buf_view(&json))) {
+        tt_inventory_write(&stack->id, &stack->graph, resource, entry->flags, &id, &json);
+        if (tt_str_eq(entry->item->value.bytes, tt_buf_view(&json))) {
             return TT_OK;
         }
-        r = stack_check_room(plan, err);
+        r = stack_check_capacity(stack, err);
         return r == TT_OK
-                   ? tt_pass_put_row(plan->pass, TT_STR(TT_STACK_TABLE), holding->id, &json, err)
+                   ? tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, &json, err)
                    : r;
     }
     return r;
@@ -170,16 +170,16 @@ static int keep_row_of_other(struct stack_pass *plan, const struct tt_part *part
 
 /* Updates the row's retention and dependencies even if the object is not written, because the
  * resource may be removed from the spec before it is. */
-static int keep_row(struct stack_pass *plan, const struct tt_step *step, struct tt_err *err)
+static int sync_row(struct stack_pass *stack, const struct tt_stack_change *change, struct tt_err *err)
 {
-    struct tt_holding holding;
-    const struct tt_part *part = step->part;
-    int r = get_row(plan, part, &holding, err);
-    if (r == TT_OK && holding.item != NULL && tt_is_same_object(&holding.ref, &part->ref)) {
-        return remember(plan, part, holding.past, err);
+    struct tt_inventory_entry entry;
+    const struct tt_stack_resource *resource = change->resource;
+    int r = get_row(stack, resource, &entry, err);
+    if (r == TT_OK && entry.item != NULL && tt_is_same_object(&entry.ref, &resource->ref)) {
+        return write_row(stack, resource, entry.flags, err);
     }
-    return r == TT_OK && step->item != NULL && tt_is_marked_by(step->stored, &plan->id)
-               ? keep_row_of_other(plan, part, err)
+    return r == TT_OK && change->item != NULL && tt_is_marked_by(change->stored, &stack->id)
+               ? sync_unlisted_row(stack, resource, err)
                : r;
 }
 
@@ -187,121 +187,121 @@ static int keep_row(struct stack_pass *plan, const struct tt_step *step, struct 
 
 /* Reports whether the namespace exists and is not being deleted. Only the Stack's own is guaranteed
  * to. */
-static bool has_namespace(const struct stack_pass *plan, struct tt_str ns, struct tt_err *err)
+static bool has_namespace(const struct stack_pass *stack, struct tt_str ns, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), ns};
     const struct tt_item *item = NULL;
     yyjson_val *root = NULL;
-    return ns.len == 0 || (tt_world_get(&plan->world, &ref, &item, &root, err) == TT_OK &&
+    return ns.len == 0 || (tt_world_get(&stack->world, &ref, &item, &root, err) == TT_OK &&
                            item != NULL && tt_json_get(root, "metadata.deletionTimestamp") == NULL);
 }
 
 /* Marks a newly written object as complete, unless it has a controller. */
-static int see_written(struct stack_pass *plan, const struct tt_part *part,
+static int mark_written(struct stack_pass *stack, const struct tt_stack_resource *resource,
                        struct stack_state *state, struct tt_err *err)
 {
-    TT_ASSERT(plan->pass->write_count > 0);
-    const struct tt_pass_write *write = &plan->pass->writes[plan->pass->write_count - 1];
+    TT_ASSERT(stack->pass->write_count > 0);
+    const struct tt_pass_write *write = &stack->pass->writes[stack->pass->write_count - 1];
     yyjson_doc *doc = NULL;
-    if (part->kind->has_generation) {
+    if (resource->kind->has_generation) {
         return TT_OK;
     }
-    int r = tt_renames_read(plan->pass->arena, write->json, &doc, err);
+    int r = tt_renames_read(stack->pass->arena, write->json, &doc, err);
     if (r == TT_OK) {
-        plan->world.planned[part - plan->graph.parts] = yyjson_doc_get_root(doc);
+        stack->world.planned[resource - stack->graph.resources] = yyjson_doc_get_root(doc);
         state->is_complete = true;
-        state->is_behind = false;
+        state->is_stale = false;
     }
     return r;
 }
 
 /* Marks the resource as failed because its write returned `r` with `cause`. */
-static int see_refusal(struct stack_pass *plan, const struct tt_step *step, int r,
+static int handle_rejection(struct stack_pass *stack, const struct tt_stack_change *change, int r,
                        const struct tt_err *cause, struct tt_err *err)
 {
-    struct stack_state *state = state_of(plan, step->part);
+    struct stack_state *state = state_of(stack, change->resource);
     if (r == TT_EBUSY) {
         *err = *cause;
         return r;
     }
-    say(state, STACK_FAILED, stack_say(plan, "%s", tt_err_cause(cause)));
-    state->is_refused = r == TT_EFORBIDDEN;
-    return keep_row(plan, step, err);
+    set_step(state, STACK_FAILED, stack_printf(stack, "%s", tt_err_cause(cause)));
+    state->is_rejected = r == TT_EFORBIDDEN;
+    return sync_row(stack, change, err);
 }
 
-static int create(struct stack_pass *plan, struct tt_step *step, struct stack_state *state,
+static int create(struct stack_pass *stack, struct tt_stack_change *change, struct stack_state *state,
                   struct tt_err *err)
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    if (!has_namespace(plan, step->part->ref.ns, err)) {
-        say(state, STACK_WAITING,
-            stack_say(plan, "for the namespace %.*s", TT_STR_ARG(step->part->ref.ns)));
+    if (!has_namespace(stack, change->resource->ref.ns, err)) {
+        set_step(state, STACK_WAITING,
+            stack_printf(stack, "for the namespace %.*s", TT_STR_ARG(change->resource->ref.ns)));
         return TT_OK;
     }
     int r =
-        tt_pass_create(plan->pass, step->part->kind, step->part->ref.ns, step->wanted.doc, &cause);
+        tt_pass_create(stack->pass, change->resource->kind, change->resource->ref.ns, change->desired.doc, &cause);
     if (r == TT_OK) {
-        say(state, STACK_CREATING, TT_STR(""));
-        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL,
-                      step->is_drift ? "Repaired" : "Created", "%.*s: %.*s %.*s",
+        set_step(state, STACK_CREATING, TT_STR(""));
+        tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL,
+                      change->is_drift ? "Repaired" : "Created", "%.*s: %.*s %.*s",
                       TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                       TT_STR_ARG(state->ref.name));
-        r = see_written(plan, step->part, state, err);
-        return r == TT_OK ? remember(plan, step->part, TT_HOLDING_MADE, err) : r;
+        r = mark_written(stack, change->resource, state, err);
+        return r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_CREATED, err) : r;
     }
-    return see_refusal(plan, step, r, &cause, err);
+    return handle_rejection(stack, change, r, &cause, err);
 }
 
-static int update(struct stack_pass *plan, struct tt_step *step, struct stack_state *state,
+static int update(struct stack_pass *stack, struct tt_stack_change *change, struct stack_state *state,
                   struct tt_err *err)
 {
     struct tt_view view;
     struct tt_err cause;
-    size_t writes = plan->pass->write_count;
+    size_t writes = stack->pass->write_count;
     tt_err_init(&cause);
-    int r = tt_pass_view(plan->pass, step->item, &view, &cause);
+    int r = tt_pass_view(stack->pass, change->item, &view, &cause);
     if (r == TT_OK) {
-        r = tt_pass_change(plan->pass, &view, &step->wanted, &cause);
+        r = tt_pass_update_admitted(stack->pass, &view, &change->desired, &cause);
     }
     if (r != TT_OK) {
-        return see_refusal(plan, step, r, &cause, err);
+        return handle_rejection(stack, change, r, &cause, err);
     }
-    say(state, STACK_UPDATING, TT_STR(""));
-    if (plan->pass->write_count > writes) {
-        r = see_written(plan, step->part, state, err);
+    set_step(state, STACK_UPDATING, TT_STR(""));
+    if (stack->pass->write_count > writes) {
+        r = mark_written(stack, change->resource, state, err);
     }
-    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL,
-                  step->is_adoption ? "Adopted"
-                  : step->is_drift  ? "Repaired"
+    tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL,
+                  change->is_adoption ? "Adopted"
+                  : change->is_drift  ? "Repaired"
                                     : "Updated",
                   "%.*s: %.*s %.*s", TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                   TT_STR_ARG(state->ref.name));
-    return r == TT_OK ? remember(plan, step->part, step->is_adoption ? TT_HOLDING_ADOPTED : 0, err)
+    return r == TT_OK ? write_row(stack, change->resource, change->is_adoption ? TT_INVENTORY_ADOPTED : 0, err)
                       : r;
 }
 
-static int replace(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state,
+static int replace(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state,
                    struct tt_err *err)
 {
-    bool is_gone = false; /* the next pass creates the replacement */
+    bool is_deleted = false; /* the next pass creates the replacement */
     struct tt_str needed = TT_STR("");
-    struct tt_holding holding;
-    int r = get_row(plan, step->part, &holding, err);
-    if (r == TT_OK && plan->is_back && (holding.past & TT_HOLDING_ADOPTED)) {
-        say(state, STACK_FAILED,
-            stack_say(plan,
+    struct tt_inventory_entry entry;
+    int r = get_row(stack, change->resource, &entry, err);
+    if (r == TT_OK && stack->is_rollback && (entry.flags & TT_INVENTORY_ADOPTED)) {
+        set_step(state, STACK_FAILED,
+            stack_printf(stack,
                       "%s cannot be reverted, and a rollback does not replace an adopted object",
-                      step->why));
-        return keep_row(plan, step, err);
+                      change->why));
+        return sync_row(stack, change, err);
     }
-    r = r == TT_OK ? remember(plan, step->part, TT_HOLDING_REPLACED, err) : r;
-    r = r == TT_OK ? stack_delete_object(plan, step->item, &is_gone, &needed, err) : r;
-    say(state, STACK_REPLACING,
-        needed.len > 0 ? needed : stack_say(plan, "%s cannot be changed", step->why));
+    r = r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_REPLACED, err) : r;
+    r = r == TT_OK ? stack_delete_object(stack, change->item, &is_deleted, &needed, err) : r;
+    set_step(state, STACK_REPLACING,
+        needed.len > 0 ? needed : stack_printf(stack, "%s cannot be changed", change->why));
     if (needed.len == 0) {
-        tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Replacing",
-                      "%.*s: %s cannot be changed", TT_STR_ARG(state->name), step->why);
+        tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Replacing",
+                      "%.*s: %s cannot be changed", TT_STR_ARG(state->name), change->why);
     }
     return r;
 }
@@ -309,30 +309,30 @@ static int replace(struct stack_pass *plan, const struct tt_step *step, struct s
 /* ---- successors ---- */
 
 /* Reports whether set_aside created the entry for this resource. */
-static bool is_set_aside(const struct tt_holding *holding, const struct tt_part *part)
+static bool is_set_aside(const struct tt_inventory_entry *entry, const struct tt_stack_resource *resource)
 {
-    return tt_str_starts(holding->name, part->name) && holding->name.len > part->name.len &&
-           holding->name.ptr[part->name.len] == '@';
+    return tt_str_starts(entry->name, resource->name) && entry->name.len > resource->name.len &&
+           entry->name.ptr[resource->name.len] == '@';
 }
 
 /* Finds a former object of the resource that can be reused, as when a change is reverted before it
  * becomes ready. Leaves *ret_name unchanged if there is none. */
-static int find_spare(struct stack_pass *plan, const struct tt_part *part, struct tt_str *ret_name,
+static int find_reusable(struct stack_pass *stack, const struct tt_stack_resource *resource, struct tt_str *ret_name,
                       struct tt_err *err)
 {
     struct tt_inventory inventory;
-    int r = tt_inventory_read(plan->pass->version, plan->pass->arena, &plan->id, &inventory, err);
+    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
-        const struct tt_holding *holding = &inventory.items[i];
-        struct tt_part spare = *part;
-        struct tt_step step;
-        if (!is_set_aside(holding, part) || !is_predecessor(part, holding)) {
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        struct tt_stack_resource former = *resource;
+        struct tt_stack_change change;
+        if (!is_set_aside(entry, resource) || !is_predecessor(resource, entry)) {
             continue;
         }
-        spare.ref = holding->ref;
-        r = tt_step_find(&plan->world, &spare, &step, err);
-        if (r == TT_OK && (step.kind == TT_STEP_NONE || step.kind == TT_STEP_UPDATE)) {
-            *ret_name = holding->ref.name;
+        former.ref = entry->ref;
+        r = tt_stack_change_find(&stack->world, &former, &change, err);
+        if (r == TT_OK && (change.kind == TT_STACK_UNCHANGED || change.kind == TT_STACK_UPDATE)) {
+            *ret_name = entry->ref.name;
         }
     }
     return r;
@@ -341,25 +341,25 @@ static int find_spare(struct stack_pass *plan, const struct tt_part *part, struc
 /* Points the resource's row at its successor, which the next pass applies. The old object remains
  * until everything else is ready, like an unlisted one. *ret_moved is false if there is no
  * successor. */
-static int move_on(struct stack_pass *plan, const struct tt_step *step, bool *ret_moved,
+static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_change *change, bool *ret_moved,
                    struct tt_err *err)
 {
-    struct stack_state *state = state_of(plan, step->part);
-    struct tt_part next = *step->part;
-    struct tt_holding holding;
-    next.ref.name = step->successor;
-    int r = get_row(plan, step->part, &holding, err);
-    r = r == TT_OK && holding.item != NULL ? find_spare(plan, step->part, &next.ref.name, err) : r;
-    *ret_moved = r == TT_OK && holding.item != NULL && next.ref.name.len > 0;
+    struct stack_state *state = state_of(stack, change->resource);
+    struct tt_stack_resource next = *change->resource;
+    struct tt_inventory_entry entry;
+    next.ref.name = change->successor;
+    int r = get_row(stack, change->resource, &entry, err);
+    r = r == TT_OK && entry.item != NULL ? find_reusable(stack, change->resource, &next.ref.name, err) : r;
+    *ret_moved = r == TT_OK && entry.item != NULL && next.ref.name.len > 0;
     if (!*ret_moved) {
         return r;
     }
-    say(state, STACK_REPLACING,
-        stack_say(plan, "%s%sreplacing it with %.*s", step->why != NULL ? step->why : "",
-                  step->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
-    tt_pass_event(plan->pass, &plan->view, TT_EVENT_NORMAL, "Replacing", "%.*s: %.*s",
+    set_step(state, STACK_REPLACING,
+        stack_printf(stack, "%s%sreplacing it with %.*s", change->why != NULL ? change->why : "",
+                  change->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
+    tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Replacing", "%.*s: %.*s",
                   TT_STR_ARG(state->name), TT_STR_ARG(state->message));
-    return remember(plan, &next, TT_HOLDING_REPLACED, err);
+    return write_row(stack, &next, TT_INVENTORY_REPLACED, err);
 }
 
 /* ---- one resource ---- */
@@ -370,163 +370,163 @@ static bool is_settled(const struct stack_state *state)
 }
 
 /* Reports whether the resource must wait for a dependency or a value, and records which. */
-static bool is_held(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state)
+static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state)
 {
-    const struct tt_part *part = step->part;
-    for (uint32_t i = 0; i < part->need_count; i++) {
-        const struct stack_state *need = &plan->states[part->needs[i]];
+    const struct tt_stack_resource *resource = change->resource;
+    for (uint32_t i = 0; i < resource->need_count; i++) {
+        const struct stack_state *need = &stack->states[resource->needs[i]];
         if (!is_settled(need) && !need->is_complete) {
-            say(state, STACK_WAITING, stack_say(plan, "for %.*s", TT_STR_ARG(need->name)));
+            set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(need->name)));
             state->waits_for = need->name;
             return true;
         }
     }
-    if (step->unknown_count > 0) {
-        say(state, STACK_WAITING, stack_say(plan, "for %.*s", TT_STR_ARG(step->unknown)));
+    if (change->unknown_count > 0) {
+        set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
     }
-    return step->unknown_count > 0;
+    return change->unknown_count > 0;
 }
 
 /* Reports whether no dependency is written in this pass or about to be, so that references resolve
  * to stored values. */
-static bool has_stored_needs(const struct stack_pass *plan, const struct tt_part *part)
+static bool has_stored_needs(const struct stack_pass *stack, const struct tt_stack_resource *resource)
 {
     bool is_stored = true;
-    for (uint32_t i = 0; is_stored && i < part->need_count; i++) {
+    for (uint32_t i = 0; is_stored && i < resource->need_count; i++) {
         is_stored =
-            plan->world.planned[part->needs[i]] == NULL && !plan->states[part->needs[i]].is_behind;
+            stack->world.planned[resource->needs[i]] == NULL && !stack->states[resource->needs[i]].is_stale;
     }
     return is_stored;
 }
 
 /* Reports whether the resource is cached as ready and neither it nor a dependency has changed. */
-static bool is_unchanged(const struct stack_pass *plan, const struct tt_part *part)
+static bool is_unchanged(const struct stack_pass *stack, const struct tt_stack_resource *resource)
 {
-    return plan->is_known != NULL && plan->is_known[part - plan->graph.parts] &&
-           has_stored_needs(plan, part);
+    return stack->is_cached != NULL && stack->is_cached[resource - stack->graph.resources] &&
+           has_stored_needs(stack, resource);
 }
 
 /* Makes an up-to-date resource wait if a dependency is about to change, so that its dependents do
  * not use stale values. */
-static bool is_ahead(struct stack_pass *plan, const struct tt_part *part, struct stack_state *state)
+static bool has_stale_needs(struct stack_pass *stack, const struct tt_stack_resource *resource, struct stack_state *state)
 {
-    for (uint32_t i = 0; i < part->need_count; i++) {
-        const struct stack_state *need = &plan->states[part->needs[i]];
-        if (need->is_behind) {
-            say(state, STACK_WAITING, stack_say(plan, "for %.*s", TT_STR_ARG(need->name)));
+    for (uint32_t i = 0; i < resource->need_count; i++) {
+        const struct stack_state *need = &stack->states[resource->needs[i]];
+        if (need->is_stale) {
+            set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(need->name)));
             state->waits_for = need->name;
-            state->is_behind = true;
+            state->is_stale = true;
             return true;
         }
     }
     return false;
 }
 
-static int settle(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state,
+static int settle(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state,
                   struct tt_err *err)
 {
     char missing[TT_MISSING_SIZE];
-    const struct tt_part *part = step->part;
-    if (is_ahead(plan, part, state)) {
-        return remember(plan, part, 0, err);
+    const struct tt_stack_resource *resource = change->resource;
+    if (has_stale_needs(stack, resource, state)) {
+        return write_row(stack, resource, 0, err);
     }
-    size_t writes = plan->pass->write_count;
-    struct tt_str group = part->kind->group, kind = part->kind->kind;
-    bool is_ready = tt_object_is_ready(group, kind, step->stored, missing);
-    say(state,
+    size_t writes = stack->pass->write_count;
+    struct tt_str group = resource->kind->group, kind = resource->kind->kind;
+    bool is_ready = tt_object_is_ready(group, kind, change->stored, missing);
+    set_step(state,
         is_ready                                          ? STACK_READY
-        : tt_object_has_failed(group, kind, step->stored) ? STACK_FAILED
+        : tt_object_has_failed(group, kind, change->stored) ? STACK_FAILED
                                                           : STACK_PROGRESSING,
-        stack_say(plan, "%s", missing));
-    int r = remember(plan, part, 0, err);
-    if (plan->is_known != NULL && r == TT_OK && plan->pass->write_count == writes) {
-        plan->is_known[part - plan->graph.parts] =
-            is_ready && !part->refers_beside && has_stored_needs(plan, part);
+        stack_printf(stack, "%s", missing));
+    int r = write_row(stack, resource, 0, err);
+    if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
+        stack->is_cached[resource - stack->graph.resources] =
+            is_ready && !resource->has_external_refs && has_stored_needs(stack, resource);
     }
     return r;
 }
 
-static int act(struct stack_pass *plan, struct tt_step *step, struct stack_state *state,
+static int act(struct stack_pass *stack, struct tt_stack_change *change, struct stack_state *state,
                struct tt_err *err)
 {
     bool has_moved = false;
-    int r = stack_check_room(plan, err);
-    if (r == TT_OK && step->part->is_made_first && step->kind != TT_STEP_UPDATE) {
-        r = move_on(plan, step, &has_moved, err);
+    int r = stack_check_capacity(stack, err);
+    if (r == TT_OK && change->resource->creates_first && change->kind != TT_STACK_UPDATE) {
+        r = switch_to_successor(stack, change, &has_moved, err);
     }
     if (r != TT_OK || has_moved) {
         return r;
     }
-    if (step->kind == TT_STEP_CREATE) {
-        return create(plan, step, state, err);
+    if (change->kind == TT_STACK_CREATE) {
+        return create(stack, change, state, err);
     }
-    return step->kind == TT_STEP_UPDATE ? update(plan, step, state, err)
-                                        : replace(plan, step, state, err);
+    return change->kind == TT_STACK_UPDATE ? update(stack, change, state, err)
+                                        : replace(stack, change, state, err);
 }
 
 /* Handles an object that was changed or deleted externally, according to the drift policy. */
-static int see_drift(struct stack_pass *plan, const struct tt_step *step, struct stack_state *state,
+static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *change, struct stack_state *state,
                      struct tt_err *err)
 {
-    const struct tt_drift_situation is = {.differs = true,
-                                          .policy = tt_drift_policy_of(plan->view.root)};
-    enum tt_drift_action action = tt_drift_decide(&is);
-    bool is_there = step->item != NULL;
-    if (action == TT_DRIFT_LEAVE && is_there) {
-        return settle(plan, step, state, err);
+    const struct tt_drift_state drift = {.differs = true,
+                                          .policy = tt_drift_policy_of(stack->view.root)};
+    enum tt_drift_action action = tt_drift_decide(&drift);
+    bool exists = change->item != NULL;
+    if (action == TT_DRIFT_ACTION_IGNORE && exists) {
+        return settle(stack, change, state, err);
     }
-    if (action == TT_DRIFT_TELL || action == TT_DRIFT_LEAVE) {
-        say(state, STACK_DRIFTED,
-            is_there ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
+    if (action == TT_DRIFT_ACTION_REPORT || action == TT_DRIFT_ACTION_IGNORE) {
+        set_step(state, STACK_DRIFTED,
+            exists ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
                      : TT_STR("deleted outside the stack, and driftPolicy does not recreate it"));
-        return keep_row(plan, step, err);
+        return sync_row(stack, change, err);
     }
     state->is_drifted = true;
-    say(state, STACK_WAITING,
-        is_there ? TT_STR("for a repair slot: changed outside the stack")
+    set_step(state, STACK_WAITING,
+        exists ? TT_STR("for a repair slot: changed outside the stack")
                  : TT_STR("for a repair slot: deleted outside the stack"));
     return TT_OK;
 }
 
 /* Applies one resource. Drift is repaired only if `may_repair` is set. */
-static int bring_up(struct stack_pass *plan, const struct tt_part *part, bool is_due,
+static int apply_resource(struct stack_pass *stack, const struct tt_stack_resource *resource, bool may_repair,
                     struct tt_err *err)
 {
-    struct stack_state *state = state_of(plan, part);
-    struct tt_step step;
-    if (is_unchanged(plan, part)) {
-        say(state, STACK_READY, TT_STR(""));
+    struct stack_state *state = state_of(stack, resource);
+    struct tt_stack_change change;
+    if (is_unchanged(stack, resource)) {
+        set_step(state, STACK_READY, TT_STR(""));
         return TT_OK;
     }
-    int r = tt_step_find(&plan->world, part, &step, err);
+    int r = tt_stack_change_find(&stack->world, resource, &change, err);
     if (r != TT_OK) {
         return r;
     }
-    state->is_behind = step.kind != TT_STEP_NONE;
-    switch (step.kind) {
-    case TT_STEP_NONE:
-        return settle(plan, &step, state, err);
-    case TT_STEP_GOING:
-        say(state, STACK_REPLACING, TT_STR("the old object is being deleted"));
-        return keep_row(plan, &step, err);
-    case TT_STEP_REFUSED:
-        say(state, STACK_FAILED, stack_say(plan, "%s", step.why));
-        return keep_row(plan, &step, err);
-    case TT_STEP_CREATE:
-        r = tt_step_find_deletion(&plan->world, plan->good == plan->generation, &step, err);
+    state->is_stale = change.kind != TT_STACK_UNCHANGED;
+    switch (change.kind) {
+    case TT_STACK_UNCHANGED:
+        return settle(stack, &change, state, err);
+    case TT_STACK_DELETING:
+        set_step(state, STACK_REPLACING, TT_STR("the old object is being deleted"));
+        return sync_row(stack, &change, err);
+    case TT_STACK_REJECTED:
+        set_step(state, STACK_FAILED, stack_printf(stack, "%s", change.why));
+        return sync_row(stack, &change, err);
+    case TT_STACK_CREATE:
+        r = tt_stack_change_check_deleted(&stack->world, stack->last_ready == stack->generation, &change, err);
         break;
-    case TT_STEP_UPDATE:
-    case TT_STEP_REPLACE:
+    case TT_STACK_UPDATE:
+    case TT_STACK_REPLACE:
         break;
     }
     if (r != TT_OK) {
         return r;
     }
-    state->is_behind = !step.is_drift;
-    if (step.is_drift && !is_due) {
-        return see_drift(plan, &step, state, err);
+    state->is_stale = !change.is_drift;
+    if (change.is_drift && !may_repair) {
+        return handle_drift(stack, &change, state, err);
     }
-    return is_held(plan, &step, state) ? keep_row(plan, &step, err) : act(plan, &step, state, err);
+    return must_wait(stack, &change, state) ? sync_row(stack, &change, err) : act(stack, &change, state, err);
 }
 
 /* ---- all resources ---- */
@@ -538,34 +538,34 @@ static bool is_busy(const struct stack_state *state)
 }
 
 /* Counts the resources that were repaired earlier and are not ready again yet. */
-static int64_t count_repairing(struct stack_pass *plan)
+static int64_t count_repairing(struct stack_pass *stack)
 {
     int64_t count = 0;
-    for (uint32_t i = 0; i < plan->graph.part_count; i++) {
-        struct stack_state *state = &plan->states[i];
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        struct stack_state *state = &stack->states[i];
         state->is_repairing =
             is_busy(state) &&
-            yyjson_is_true(yyjson_obj_get(stack_told(plan, state->name), "repairing"));
+            yyjson_is_true(yyjson_obj_get(stack_last_status(stack, state->name), "repairing"));
         count += state->is_repairing;
     }
     return count;
 }
 
 /* Repairs drifted resources, up to spec.driftLimit at a time. */
-static int put_back(struct stack_pass *plan, struct tt_err *err)
+static int repair_drift(struct stack_pass *stack, struct tt_err *err)
 {
-    int64_t limit = tt_view_i64(&plan->view, "spec.driftLimit", TT_DRIFT_LIMIT);
-    int64_t busy = count_repairing(plan);
+    int64_t limit = tt_view_i64(&stack->view, "spec.driftLimit", TT_DRIFT_LIMIT);
+    int64_t busy = count_repairing(stack);
     int r = TT_OK;
-    for (uint32_t i = 0; r == TT_OK && i < plan->graph.part_count; i++) {
-        const struct tt_part *part = &plan->graph.parts[plan->graph.order[i]];
-        struct stack_state *state = state_of(plan, part);
+    for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {
+        const struct tt_stack_resource *resource = &stack->graph.resources[stack->graph.order[i]];
+        struct stack_state *state = state_of(stack, resource);
         if (state->is_drifted && busy >= limit) {
-            const struct tt_step none = {.part = part}; /* its row already names its object */
-            r = keep_row(plan, &none, err);
+            const struct tt_stack_change none = {.resource = resource}; /* its row already names its object */
+            r = sync_row(stack, &none, err);
         } else if (state->is_drifted) {
-            r = bring_up(plan, part, true, err);
-            tt_arena_reset(plan->world.arena);
+            r = apply_resource(stack, resource, true, err);
+            tt_arena_reset(stack->world.arena);
             state->is_repairing = is_busy(state);
             busy += state->is_repairing;
         }
@@ -573,23 +573,23 @@ static int put_back(struct stack_pass *plan, struct tt_err *err)
     return r;
 }
 
-int stack_bring_up(struct stack_pass *plan, struct tt_err *err)
+int stack_apply(struct stack_pass *stack, struct tt_err *err)
 {
     int r = TT_OK;
-    for (uint32_t i = 0; i < plan->graph.part_count; i++) {
-        const struct tt_part *part = &plan->graph.parts[i];
-        plan->states[i] = (struct stack_state){
-            .name = part->name, .kind = part->kind->kind, .ref = part->ref, .step = STACK_WAITING};
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        const struct tt_stack_resource *resource = &stack->graph.resources[i];
+        stack->states[i] = (struct stack_state){
+            .name = resource->name, .kind = resource->kind->kind, .ref = resource->ref, .step = STACK_WAITING};
     }
-    plan->state_count = plan->graph.part_count;
-    for (uint32_t i = 0; r == TT_OK && i < plan->graph.part_count; i++) {
-        r = bring_up(plan, &plan->graph.parts[plan->graph.order[i]], false, err);
-        tt_arena_reset(plan->world.arena);
+    stack->state_count = stack->graph.resource_count;
+    for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {
+        r = apply_resource(stack, &stack->graph.resources[stack->graph.order[i]], false, err);
+        tt_arena_reset(stack->world.arena);
     }
-    r = r == TT_OK ? put_back(plan, err) : r;
-    for (uint32_t i = 0; i < plan->graph.part_count; i++) {
-        plan->ready_count += plan->states[i].step == STACK_READY;
-        plan->settled_count += is_settled(&plan->states[i]);
+    r = r == TT_OK ? repair_drift(stack, err) : r;
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        stack->ready_count += stack->states[i].step == STACK_READY;
+        stack->settled_count += is_settled(&stack->states[i]);
     }
     return r;
 }

@@ -22,14 +22,14 @@ enum {
     SHARE_MAX = 32,
     STARTS_PER_S = 50,
     REQUEST_MS_MAX = 30000,
-    ANSWER_SIZE_MAX = 1 << 20,
+    RESPONSE_SIZE_MAX = 1 << 20,
     BODY_SIZE_MAX = 128 << 10,
     TREE_SIZE_MAX = 8 << 20,
-    PAUSE_MS = 200,
-    PAUSE_MS_MAX = 4000,
+    BACKOFF_MS = 200,
+    BACKOFF_MS_MAX = 4000,
     WAITS_MAX = 16,   /* about half a minute without progress */
     LOSSES_MAX = 2,   /* restarts after a lost response */
-    HASTES_MAX = 4,   /* retries of a throttled request */
+    THROTTLES_MAX = 4,   /* retries of a throttled request */
     REASON_MAX = 400, /* of AWS's error message */
 };
 enum state { READY, ASKING, WAITING, CLOSING };
@@ -59,7 +59,7 @@ struct aws_work {
     void (*next)(struct aws_work *work);  /* continuation after a wait */
     void *state;                          /* the chain's state */
     void (*chain)(struct aws_work *work); /* the chain's first function */
-    unsigned waits, hastes, losses, calm; /* counters; backoff resets after a mutation */
+    unsigned waits, throttles, losses, backoff; /* counters; backoff resets after a mutation */
     bool is_changed;                      /* a mutation may have been executed */
     bool is_cancelled;                    /* timed out */
     const char *awaited;                  /* reason for the wait; in the call's arena */
@@ -157,17 +157,17 @@ static void on_timer(struct tt_timer *timer)
     work->next(work);
 }
 
-void aws_rest_for(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work))
+void aws_sleep(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work))
 {
     work->next = next;
     tt_sm_move(&work->sm, WAITING);
     tt_timer_start(&work->timer, ms, 0);
 }
 
-static void pause_for(struct aws_work *work, unsigned times, void (*next)(struct aws_work *work))
+static void back_off(struct aws_work *work, unsigned times, void (*next)(struct aws_work *work))
 {
-    uint32_t ms = (uint32_t)PAUSE_MS << (times < 5 ? times : 5);
-    aws_rest_for(work, ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX, next);
+    uint32_t ms = (uint32_t)BACKOFF_MS << (times < 5 ? times : 5);
+    aws_sleep(work, ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX, next);
 }
 
 void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const char *what, ...)
@@ -184,7 +184,7 @@ void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const 
     }
     work->awaited = tt_arena_strndup(work->call->arena, text.ptr, text.len);
     work->waits++;
-    pause_for(work, work->calm++, next);
+    back_off(work, work->backoff++, next);
 }
 
 /* ---- responses ---- */
@@ -201,14 +201,14 @@ static bool is_one_of(struct tt_str word, const char *list)
     return false;
 }
 
-#define HASTE                                                                                      \
+#define THROTTLE_ERRORS                                                                                      \
     "RequestLimitExceeded Throttling ThrottlingException ThrottledException SlowDown "             \
     "RequestThrottled TooManyRequestsException PriorRequestNotComplete"
-#define KEYS                                                                                       \
+#define CREDENTIAL_ERRORS                                                                                       \
     "AuthFailure InvalidClientTokenId SignatureDoesNotMatch UnrecognizedClientException "          \
     "InvalidAccessKeyId ExpiredToken ExpiredTokenException InvalidToken IncompleteSignature "      \
     "MissingAuthenticationToken RequestExpired RequestTimeTooSkewed"
-#define RIGHTS "UnauthorizedOperation AccessDenied AccessDeniedException"
+#define PERMISSION_ERRORS "UnauthorizedOperation AccessDenied AccessDeniedException"
 
 /* Returns the error element, whose location depends on the protocol. */
 static const struct xml_node *error_of(const struct xml_node *root)
@@ -218,89 +218,89 @@ static const struct xml_node *error_of(const struct xml_node *root)
     return error != NULL || root == NULL || !tt_str_eq_c(root->name, "Error") ? error : root;
 }
 
-static void refuse(struct aws_work *work, const struct aws_answer *answer)
+static void fail_rejected(struct aws_work *work, const struct aws_response *response)
 {
-    struct tt_str said = answer->message;
+    struct tt_str message = response->message;
     struct tt_str secret = tt_json_get_str(work->call->request, "secret.name");
-    if (is_one_of(answer->error, KEYS)) {
+    if (is_one_of(response->error, CREDENTIAL_ERRORS)) {
         aws_fail(work, TT_EFORBIDDEN,
                  "AWS rejected the access key in the Secret %.*s: %.*s (%.*s)",
-                 TT_STR_ARG(secret), TT_STR_ARG(said), TT_STR_ARG(answer->error));
-    } else if (is_one_of(answer->error, RIGHTS)) {
+                 TT_STR_ARG(secret), TT_STR_ARG(message), TT_STR_ARG(response->error));
+    } else if (is_one_of(response->error, PERMISSION_ERRORS)) {
         aws_fail(work, TT_EFORBIDDEN,
                  "the access key in the Secret %.*s lacks permission for %s:%s: %.*s (%.*s)",
-                 TT_STR_ARG(secret), work->service, work->action, TT_STR_ARG(said),
-                 TT_STR_ARG(answer->error));
+                 TT_STR_ARG(secret), work->service, work->action, TT_STR_ARG(message),
+                 TT_STR_ARG(response->error));
     } else {
-        bool is_busy = answer->status >= 500 || is_one_of(answer->error, HASTE);
+        bool is_busy = response->status >= 500 || is_one_of(response->error, THROTTLE_ERRORS);
         aws_fail(work, is_busy ? TT_EUNAVAILABLE : TT_EINVALID, "AWS rejected %s:%s: %.*s (%.*s)",
-                 work->service, work->action, TT_STR_ARG(said), TT_STR_ARG(answer->error));
+                 work->service, work->action, TT_STR_ARG(message), TT_STR_ARG(response->error));
     }
 }
 
-static void send_again(struct aws_work *work);
+static void send_request(struct aws_work *work);
 
 static bool is_expected(const struct aws_work *work, struct tt_str error)
 {
     bool is_any = strcmp(work->expected, AWS_ANY_ERROR) == 0;
-    return is_any ? !is_one_of(error, KEYS) && !is_one_of(error, RIGHTS)
+    return is_any ? !is_one_of(error, CREDENTIAL_ERRORS) && !is_one_of(error, PERMISSION_ERRORS)
                   : is_one_of(error, work->expected);
 }
 
-static void judge(struct aws_work *work, const struct tt_web_end *end)
+static void handle_response(struct aws_work *work, const struct tt_web_result *end)
 {
-    struct aws_answer answer = {.status = end->status};
+    struct aws_response response = {.status = end->status};
     struct tt_err err;
     tt_err_init(&err);
     bool is_bad = end->status >= 300;
     bool is_read =
-        end->body.len == 0 || xml_read(work->tree, end->body, &answer.root, &err) == TT_OK;
+        end->body.len == 0 || xml_read(work->tree, end->body, &response.root, &err) == TT_OK;
     if (!is_read && !is_bad) {
         aws_fail(work, TT_EPROTO, "invalid AWS response to %s:%s: %s", work->service,
                  work->action, tt_err_cause(&err));
         return;
     }
     if (is_bad) {
-        struct tt_str code = xml_text(error_of(answer.root), "Code");
+        struct tt_str code = xml_text(error_of(response.root), "Code");
         const char *status = tt_arena_printf(work->tree, "%u", end->status);
-        answer.message = tt_str_head(xml_text(error_of(answer.root), "Message"), REASON_MAX);
-        answer.error = code.len > 0 ? code : tt_str_c(status != NULL ? status : "error");
+        response.message = tt_str_head(xml_text(error_of(response.root), "Message"), REASON_MAX);
+        response.error = code.len > 0 ? code : tt_str_c(status != NULL ? status : "error");
     }
-    if ((is_one_of(answer.error, HASTE) || end->status == 503) && work->hastes < HASTES_MAX) {
-        pause_for(work, 1 + work->hastes++, send_again);
-    } else if (answer.error.len == 0 || is_expected(work, answer.error)) {
-        work->then(work, &answer);
+    if ((is_one_of(response.error, THROTTLE_ERRORS) || end->status == 503) && work->throttles < THROTTLES_MAX) {
+        back_off(work, 1 + work->throttles++, send_request);
+    } else if (response.error.len == 0 || is_expected(work, response.error)) {
+        work->then(work, &response);
     } else {
-        refuse(work, &answer);
+        fail_rejected(work, &response);
     }
 }
 
-static bool is_change(const struct aws_work *work)
+static bool is_mutation(const struct aws_work *work)
 {
     return strncmp(work->action, "Describe", 8) != 0 && strcmp(work->method, "GET") != 0 &&
            strcmp(work->method, "HEAD") != 0;
 }
 
-static void done(void *ctx, const struct tt_web_end *end)
+static void done(void *ctx, const struct tt_web_result *end)
 {
     struct aws_work *work = ctx;
     work->web = NULL;
     tt_sm_move(&work->sm, READY);
     tt_arena_reset(work->tree);
-    if (is_change(work)) {
-        work->calm = 0; /* the change may become visible soon */
+    if (is_mutation(work)) {
+        work->backoff = 0; /* the change may become visible soon */
     }
     if (end->code == TT_OK && !work->is_cancelled) {
         /* A rejected request has changed nothing, but one with a server error may have. */
         work->is_changed =
-            work->is_changed || (is_change(work) && (end->status < 300 || end->status >= 500));
-        judge(work, end);
+            work->is_changed || (is_mutation(work) && (end->status < 300 || end->status >= 500));
+        handle_response(work, end);
         return;
     }
-    bool is_lost = is_change(work) && end->code == TT_ETIMEOUT;
+    bool is_lost = is_mutation(work) && end->code == TT_ETIMEOUT;
     work->is_changed = work->is_changed || is_lost;
     if (is_lost && !work->is_cancelled && work->losses < LOSSES_MAX) {
-        pause_for(work, work->losses++, work->chain);
+        back_off(work, work->losses++, work->chain);
         return;
     }
     aws_fail(work, end->code == TT_ETIMEOUT ? TT_EUNAVAILABLE : end->code, "no response to %s:%s: %s",
@@ -323,7 +323,7 @@ static struct tt_str digest_of(struct aws_work *work)
 }
 
 /* Sends, or resends, the request in work->url and work->body. */
-static void send_again(struct aws_work *work)
+static void send_request(struct aws_work *work)
 {
     const struct account *account = &work->account;
     bool is_global = strcmp(work->service, "route53") == 0;
@@ -353,7 +353,7 @@ static void send_again(struct aws_work *work)
                                            .scope = tt_str_c(scope),
                                            .ca_pem = account->ca_pem,
                                            .timeout_ms = REQUEST_MS_MAX,
-                                           .answer_size_max = ANSWER_SIZE_MAX,
+                                           .response_size_max = RESPONSE_SIZE_MAX,
                                            .done = done,
                                            .ctx = work};
     if (!tt_buf_ok(&work->url) || !tt_buf_ok(&work->body)) {
@@ -411,8 +411,8 @@ void aws_send(struct aws_work *work, const char *expected, aws_then then)
 {
     work->expected = expected;
     work->then = then;
-    work->hastes = 0;
-    send_again(work);
+    work->throttles = 0;
+    send_request(work);
 }
 
 void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const char *expected,
@@ -426,18 +426,18 @@ void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const cha
 
 /* ---- credentials ---- */
 
-static int read_entry(struct aws_work *work, const char *entry, bool is_needed, struct tt_str *ret)
+static int read_entry(struct aws_work *work, const char *entry, bool is_required, struct tt_str *ret)
 {
     yyjson_val *secret = yyjson_obj_get(work->call->request, "secret");
     struct tt_str value = TT_STR("");
     int r = tt_effect_secret(work->call, tt_json_get_str(secret, "namespace"),
                              tt_json_get_str(secret, "name"), tt_str_c(entry), &value, &work->err);
-    if (r == TT_ENOTFOUND && !is_needed) {
+    if (r == TT_ENOTFOUND && !is_required) {
         tt_err_init(&work->err);
         r = TT_OK;
     }
     *ret = tt_str_trim(value);
-    return r == TT_OK && is_needed && ret->len == 0
+    return r == TT_OK && is_required && ret->len == 0
                ? TT_FAIL(&work->err, TT_EINVALID, "the Secret %.*s has an empty %s",
                          TT_STR_ARG(tt_json_get_str(secret, "name")), entry)
                : r;
@@ -493,8 +493,8 @@ static const struct {
     void (*begin)(struct aws_work *work); /* the chain's first function */
 } chains[] = {
     {"apply server", aws_server_apply}, {"delete server", aws_server_delete},
-    {"look server", aws_server_look},   {"apply bucket", aws_bucket_apply},
-    {"look bucket", aws_bucket_look},   {"delete bucket", aws_bucket_delete},
+    {"look server", aws_server_refresh},   {"apply bucket", aws_bucket_apply},
+    {"look bucket", aws_bucket_refresh},   {"delete bucket", aws_bucket_delete},
     {"look records", aws_records},      {"write records", aws_records},
     {"remove records", aws_records},    {"watch targets", aws_targets},
     {"write targets", aws_targets},
@@ -550,7 +550,7 @@ struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domai
     self->limits = (struct tt_web_limits){.calls_max = RUNNING_MAX};
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
-                                      .share_max = SHARE_MAX,
+                                      .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
                                       .open = tt_web_effector_open,
                                       .start = start,

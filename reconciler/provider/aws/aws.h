@@ -20,13 +20,13 @@
 #define AWS_TAG "infra.tutti.dev/uid"
 
 struct aws_work;
-struct aws_answer {
+struct aws_response {
     uint32_t status;             /* HTTP status */
     const struct xml_node *root; /* NULL if there is no body */
     struct tt_str error;         /* "InvalidGroup.NotFound"; empty on success */
     struct tt_str message;       /* AWS's error message */
 };
-typedef void (*aws_then)(struct aws_work *work, const struct aws_answer *answer);
+typedef void (*aws_then)(struct aws_work *work, const struct aws_response *response);
 
 struct tt_effect_call *aws_call(const struct aws_work *work);
 yyjson_val *aws_input(const struct aws_work *work); /* the request's `input` */
@@ -59,17 +59,17 @@ void aws_wait(struct aws_work *work, void (*next)(struct aws_work *work), const 
     TT_PRINTF(3, 4);
 
 /* Calls `next` after `ms` milliseconds. The number of calls is not limited. */
-void aws_rest_for(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work));
+void aws_sleep(struct aws_work *work, uint32_t ms, void (*next)(struct aws_work *work));
 
 void aws_done(struct aws_work *work, struct tt_str result); /* result is JSON */
 void aws_fail(struct aws_work *work, int code, const char *why, ...) TT_PRINTF(3, 4);
 
 /* The chains, selected by the request's `do`; see provider.h. */
 void aws_server_apply(struct aws_work *work);
-void aws_server_look(struct aws_work *work);
+void aws_server_refresh(struct aws_work *work);
 void aws_server_delete(struct aws_work *work);
 void aws_bucket_apply(struct aws_work *work);
-void aws_bucket_look(struct aws_work *work);
+void aws_bucket_refresh(struct aws_work *work);
 void aws_bucket_delete(struct aws_work *work);
 void aws_records(struct aws_work *work); /* refresh, write or remove */
 void aws_targets(struct aws_work *work); /* watch or write */

@@ -8,19 +8,19 @@
 
 enum { FOUND_SIZE_MAX = 8 << 10 }; /* for one rule as text */
 
-struct keeping {
+struct sync_state {
     void *outer;                                           /* state of the calling chain */
     void (*then)(struct aws_work *work, struct tt_str id); /* the caller's continuation */
-    bool is_look;                                          /* read-only */
+    bool is_refresh;                                          /* read-only */
     struct tt_str id;                                      /* the group's ID; empty until found */
 };
 
 /* Compares one applied rule with the group. */
-struct looking {
+struct comparison {
     struct tt_arena *arena;     /* borrowed, like the other members */
     yyjson_val *rule;           /* as applied */
-    const struct aws_rules *is; /* the group's permissions */
-    struct aws_rules *room;
+    const struct aws_rules *actual; /* the group's permissions */
+    struct aws_rules *scratch;
 };
 
 /* ---- ingress permissions ---- */
@@ -82,7 +82,7 @@ static struct tt_str text_of(const char *text)
 }
 
 /* Adds the permission for one port and source. A plain address becomes a /32 or /128 network. */
-static void let_in(struct aws_rules *rules, struct tt_arena *arena, yyjson_val *rule,
+static void allow(struct aws_rules *rules, struct tt_arena *arena, yyjson_val *rule,
                    yyjson_val *port, struct tt_str source)
 {
     bool is_udp = tt_str_eq_c(tt_json_get_str(rule, "protocol"), "UDP");
@@ -101,24 +101,24 @@ static void let_in(struct aws_rules *rules, struct tt_arena *arena, yyjson_val *
     add(rules, &one);
 }
 
-static void want_rule(yyjson_val *rule, struct tt_arena *arena, struct aws_rules *ret)
+static void expand_rule(yyjson_val *rule, struct tt_arena *arena, struct aws_rules *ret)
 {
     size_t i, j, ports, networks;
     yyjson_val *port, *from, *sources = yyjson_obj_get(rule, "from");
     yyjson_arr_foreach(yyjson_obj_get(rule, "ports"), i, ports, port)
     {
         if (yyjson_arr_size(sources) == 0) {
-            let_in(ret, arena, rule, port, TT_STR("0.0.0.0/0"));
-            let_in(ret, arena, rule, port, TT_STR("::/0"));
+            allow(ret, arena, rule, port, TT_STR("0.0.0.0/0"));
+            allow(ret, arena, rule, port, TT_STR("::/0"));
         }
         yyjson_arr_foreach(sources, j, networks, from)
         {
-            let_in(ret, arena, rule, port, tt_json_str_of(from));
+            allow(ret, arena, rule, port, tt_json_str_of(from));
         }
     }
 }
 
-void aws_rules_wanted(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret)
+void aws_rules_desired(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret)
 {
     size_t i, rules;
     yyjson_val *rule;
@@ -126,29 +126,29 @@ void aws_rules_wanted(yyjson_val *firewall, struct tt_arena *arena, struct aws_r
     ret->is_full = false;
     yyjson_arr_foreach(firewall, i, rules, rule)
     {
-        want_rule(rule, arena, ret);
+        expand_rule(rule, arena, ret);
     }
 }
 
-void aws_rules_without(struct aws_rules *of, const struct aws_rules *but)
+void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < of->count; i++) {
-        if (!has(but, &of->list[i])) {
-            of->list[kept++] = of->list[i];
+    for (size_t i = 0; i < rules->count; i++) {
+        if (!has(removed, &rules->list[i])) {
+            rules->list[kept++] = rules->list[i];
         }
     }
-    of->count = kept;
+    rules->count = kept;
 }
 
 /* ---- reconciling ---- */
 
-static struct keeping *keeping_of(struct aws_work *work)
+static struct sync_state *state_of(struct aws_work *work)
 {
     return *aws_state(work);
 }
 
-static void look(struct aws_work *work, aws_then then)
+static void describe_group(struct aws_work *work, aws_then then)
 {
     aws_query(work, "ec2", "DescribeSecurityGroups");
     aws_put(work, TT_STR("tag:" AWS_TAG), "Filter.1.Name");
@@ -156,21 +156,21 @@ static void look(struct aws_work *work, aws_then then)
     aws_send(work, "", then);
 }
 
-static void seen(struct aws_work *work, const struct aws_answer *answer);
+static void on_group(struct aws_work *work, const struct aws_response *response);
 
-static void look_at_rules(struct aws_work *work)
+static void read_rules(struct aws_work *work)
 {
-    look(work, seen);
+    describe_group(work, on_group);
 }
 
-static void look_again(struct aws_work *work, const struct aws_answer *answer)
+static void wait_and_reread(struct aws_work *work, const struct aws_response *response)
 {
-    (void)answer;
-    aws_wait(work, look_at_rules, "the security group's change is not visible in EC2 yet");
+    (void)response;
+    aws_wait(work, read_rules, "the security group's change is not visible in EC2 yet");
 }
 
 /* Creates the group in `vpc`, or in the default VPC if that is empty. */
-static void make(struct aws_work *work, struct tt_str in)
+static void create_group(struct aws_work *work, struct tt_str vpc)
 {
     yyjson_val *input = aws_input(work);
     struct tt_str uid = tt_json_get_str(input, "uid");
@@ -178,38 +178,38 @@ static void make(struct aws_work *work, struct tt_str in)
     aws_query(work, "ec2", "CreateSecurityGroup");
     aws_put(work, text_of(name), "GroupName");
     aws_put(work, TT_STR("managed by tutti from FirewallRules"), "GroupDescription");
-    if (in.len > 0) {
-        aws_put(work, in, "VpcId");
+    if (vpc.len > 0) {
+        aws_put(work, vpc, "VpcId");
     }
     aws_put(work, TT_STR("security-group"), "TagSpecification.1.ResourceType");
     aws_put(work, TT_STR(AWS_TAG), "TagSpecification.1.Tag.1.Key");
     aws_put(work, uid, "TagSpecification.1.Tag.1.Value");
     aws_put(work, TT_STR("Name"), "TagSpecification.1.Tag.2.Key");
     aws_put(work, tt_json_get_str(input, "name"), "TagSpecification.1.Tag.2.Value");
-    aws_send(work, "InvalidGroup.Duplicate", look_again);
+    aws_send(work, "InvalidGroup.Duplicate", wait_and_reread);
 }
 
-static void is_located(struct aws_work *work, const struct aws_answer *answer)
+static void on_subnet(struct aws_work *work, const struct aws_response *response)
 {
-    make(work, xml_text(xml_first(answer->root, "subnetSet"), "vpcId"));
+    create_group(work, xml_text(xml_first(response->root, "subnetSet"), "vpcId"));
 }
 
 static void find_network(struct aws_work *work)
 {
     struct tt_str subnet = tt_json_get_str(aws_input(work), "aws.subnetId");
     if (subnet.len == 0) {
-        make(work, TT_STR(""));
+        create_group(work, TT_STR(""));
         return;
     }
     aws_query(work, "ec2", "DescribeSubnets");
     aws_put(work, subnet, "SubnetId.1");
-    aws_send(work, "", is_located);
+    aws_send(work, "", on_subnet);
 }
 
 static void change(struct aws_work *work, const char *action, const struct aws_rules *rules)
 {
     aws_query(work, "ec2", action);
-    aws_put(work, keeping_of(work)->id, "GroupId");
+    aws_put(work, state_of(work)->id, "GroupId");
     for (size_t i = 0; i < rules->count; i++) {
         const struct aws_rule *rule = &rules->list[i];
         aws_put(work, rule->protocol, "IpPermissions.%zu.IpProtocol", i + 1);
@@ -219,14 +219,14 @@ static void change(struct aws_work *work, const char *action, const struct aws_r
         }
         aws_put(work, rule->source, "IpPermissions.%zu.%s", i + 1, rule->kind);
     }
-    aws_send(work, "InvalidPermission.Duplicate InvalidPermission.NotFound", look_again);
+    aws_send(work, "InvalidPermission.Duplicate InvalidPermission.NotFound", wait_and_reread);
 }
 
-static void go_back(struct aws_work *work, struct tt_str with)
+static void resume_caller(struct aws_work *work, struct tt_str result)
 {
-    struct keeping *keeping = keeping_of(work);
-    *aws_state(work) = keeping->outer;
-    keeping->then(work, with);
+    struct sync_state *sync_state = state_of(work);
+    *aws_state(work) = sync_state->outer;
+    sync_state->then(work, result);
 }
 
 /* Reconciles the permissions, revoking before authorizing. */
@@ -234,43 +234,43 @@ static void compare(struct aws_work *work, const struct xml_node *group)
 {
     struct tt_arena *arena = aws_call(work)->arena;
     yyjson_val *firewall = yyjson_obj_get(aws_input(work), "firewall");
-    struct aws_rules *is = tt_arena_alloc(arena, sizeof *is);
-    struct aws_rules *wanted = tt_arena_alloc(arena, sizeof *wanted);
+    struct aws_rules *actual = tt_arena_alloc(arena, sizeof *actual);
+    struct aws_rules *desired = tt_arena_alloc(arena, sizeof *desired);
     struct aws_rules *surplus = tt_arena_alloc(arena, sizeof *surplus);
-    if (is == NULL || wanted == NULL || surplus == NULL) {
+    if (actual == NULL || desired == NULL || surplus == NULL) {
         aws_fail(work, TT_ETOOLARGE, "the security group's rules exceed the size limit");
         return;
     }
-    aws_rules_read(group, is);
-    aws_rules_wanted(firewall, arena, wanted);
-    *surplus = *is;
-    aws_rules_without(surplus, wanted);
-    if (wanted->is_full) {
+    aws_rules_read(group, actual);
+    aws_rules_desired(firewall, arena, desired);
+    *surplus = *actual;
+    aws_rules_subtract(surplus, desired);
+    if (desired->is_full) {
         aws_fail(
             work, TT_EINVALID,
             "the Server's FirewallRules have more than %d pairs of port and network, which exceeds the limit of a security group",
             AWS_RULES_MAX);
         return;
     }
-    aws_rules_without(wanted, is);
+    aws_rules_subtract(desired, actual);
     if (surplus->count > 0) {
         change(work, "RevokeSecurityGroupIngress", surplus);
-    } else if (wanted->count > 0) {
-        change(work, "AuthorizeSecurityGroupIngress", wanted);
+    } else if (desired->count > 0) {
+        change(work, "AuthorizeSecurityGroupIngress", desired);
     } else {
-        go_back(work, keeping_of(work)->id);
+        resume_caller(work, state_of(work)->id);
     }
 }
 
 /* Writes one permission of a rule, if the group still has it, as a rule with the same ID. */
-static void write_opening(struct tt_json_writer *w, const struct looking *at, yyjson_val *port,
+static void write_permission(struct tt_json_writer *w, const struct comparison *at, yyjson_val *port,
                           struct tt_str source)
 {
     int64_t number = 0;
-    at->room->count = 0;
-    let_in(at->room, at->arena, at->rule, port, source);
-    aws_rules_without(at->room, at->is);
-    if (at->room->count > 0) {
+    at->scratch->count = 0;
+    allow(at->scratch, at->arena, at->rule, port, source);
+    aws_rules_subtract(at->scratch, at->actual);
+    if (at->scratch->count > 0) {
         return;
     }
     (void)tt_json_to_i64(port, &number); /* validated by the schema */
@@ -286,34 +286,34 @@ static void write_opening(struct tt_json_writer *w, const struct looking *at, yy
     tt_json_object_end(w);
 }
 
-static void write_openings(struct tt_json_writer *w, const struct looking *at)
+static void write_permissions(struct tt_json_writer *w, const struct comparison *at)
 {
     size_t i, j, ports, networks;
     yyjson_val *port, *from, *sources = yyjson_obj_get(at->rule, "from");
     yyjson_arr_foreach(yyjson_obj_get(at->rule, "ports"), i, ports, port)
     {
         if (yyjson_arr_size(sources) == 0) {
-            write_opening(w, at, port, TT_STR("0.0.0.0/0"));
-            write_opening(w, at, port, TT_STR("::/0"));
+            write_permission(w, at, port, TT_STR("0.0.0.0/0"));
+            write_permission(w, at, port, TT_STR("::/0"));
         }
         yyjson_arr_foreach(sources, j, networks, from)
         {
-            write_opening(w, at, port, tt_json_str_of(from));
+            write_permission(w, at, port, tt_json_str_of(from));
         }
     }
 }
 
 /* Writes the rule as applied if it is intact, and otherwise its remaining permissions. */
-static void write_rule(struct tt_json_writer *w, const struct looking *at)
+static void write_rule(struct tt_json_writer *w, const struct comparison *at)
 {
     TT_AUTO_BUF struct tt_buf one;
     tt_buf_init(&one, FOUND_SIZE_MAX);
-    at->room->count = 0;
-    at->room->is_full = false;
-    want_rule(at->rule, at->arena, at->room);
-    aws_rules_without(at->room, at->is);
-    if (at->room->count > 0) {
-        write_openings(w, at);
+    at->scratch->count = 0;
+    at->scratch->is_full = false;
+    expand_rule(at->rule, at->arena, at->scratch);
+    aws_rules_subtract(at->scratch, at->actual);
+    if (at->scratch->count > 0) {
+        write_permissions(w, at);
         return;
     }
     tt_json_write(&one, at->rule);
@@ -321,7 +321,7 @@ static void write_rule(struct tt_json_writer *w, const struct looking *at)
 }
 
 /* Writes what remains of the applied rules, followed by all other permissions. */
-static void write_found(struct aws_work *work, const struct aws_rules *is, struct aws_rules *room,
+static void write_observed(struct aws_work *work, const struct aws_rules *actual, struct aws_rules *scratch,
                         struct tt_buf *text)
 {
     struct tt_arena *arena = aws_call(work)->arena;
@@ -332,19 +332,19 @@ static void write_found(struct aws_work *work, const struct aws_rules *is, struc
     tt_json_array(&w, NULL);
     yyjson_arr_foreach(firewall, i, count, rule)
     {
-        write_rule(&w, &(struct looking){arena, rule, is, room});
+        write_rule(&w, &(struct comparison){arena, rule, actual, scratch});
     }
-    aws_rules_wanted(firewall, arena, room);
-    for (i = 0; i < is->count; i++) {
-        const struct aws_rule *other = &is->list[i];
-        if (!has(room, other)) {
-            TT_AUTO_BUF struct tt_buf said;
-            tt_buf_init(&said, FOUND_SIZE_MAX);
-            tt_buf_printf(&said, "%.*s %.*s-%.*s from %.*s", TT_STR_ARG(other->protocol),
+    aws_rules_desired(firewall, arena, scratch);
+    for (i = 0; i < actual->count; i++) {
+        const struct aws_rule *other = &actual->list[i];
+        if (!has(scratch, other)) {
+            TT_AUTO_BUF struct tt_buf line;
+            tt_buf_init(&line, FOUND_SIZE_MAX);
+            tt_buf_printf(&line, "%.*s %.*s-%.*s from %.*s", TT_STR_ARG(other->protocol),
                           TT_STR_ARG(other->from), TT_STR_ARG(other->to),
                           TT_STR_ARG(other->source));
             tt_json_object(&w, NULL);
-            tt_json_str(&w, "text", tt_buf_view(&said));
+            tt_json_str(&w, "text", tt_buf_view(&line));
             tt_json_object_end(&w);
         }
     }
@@ -353,96 +353,96 @@ static void write_found(struct aws_work *work, const struct aws_rules *is, struc
 
 /* Reports the observed firewall. A missing group (NULL) allows no traffic, like a group without
  * rules. */
-static void tell_found(struct aws_work *work, const struct xml_node *group)
+static void report_observed(struct aws_work *work, const struct xml_node *group)
 {
     struct tt_arena *arena = aws_call(work)->arena;
-    struct aws_rules *is = tt_arena_alloc(arena, sizeof *is);
-    struct aws_rules *room = tt_arena_alloc(arena, sizeof *room);
+    struct aws_rules *actual = tt_arena_alloc(arena, sizeof *actual);
+    struct aws_rules *scratch = tt_arena_alloc(arena, sizeof *scratch);
     bool has_rules = yyjson_obj_get(aws_input(work), "firewall") != NULL;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_EFFECT_RESULT_SIZE_MAX / 2);
-    if (is != NULL && room != NULL) {
-        aws_rules_read(group, is);
-        write_found(work, is, room, &text);
+    if (actual != NULL && scratch != NULL) {
+        aws_rules_read(group, actual);
+        write_observed(work, actual, scratch, &text);
     }
     const char *copy = tt_buf_ok(&text) ? tt_arena_strndup(arena, text.ptr, text.len) : NULL;
     if (copy == NULL || text.len == 0) {
         aws_fail(work, TT_ETOOLARGE, "the security group's rules exceed the size limit");
     } else {
-        go_back(work, !has_rules && is->count == 0 ? TT_STR("null") : tt_str(copy, text.len));
+        resume_caller(work, !has_rules && actual->count == 0 ? TT_STR("null") : tt_str(copy, text.len));
     }
 }
 
-static void seen(struct aws_work *work, const struct aws_answer *answer)
+static void on_group(struct aws_work *work, const struct aws_response *response)
 {
-    const struct xml_node *group = xml_first(answer->root, "securityGroupInfo");
+    const struct xml_node *group = xml_first(response->root, "securityGroupInfo");
     struct tt_str id = xml_text(group, "groupId");
-    struct keeping *keeping = keeping_of(work);
-    if (keeping->is_look) {
-        tell_found(work, group);
+    struct sync_state *sync_state = state_of(work);
+    if (sync_state->is_refresh) {
+        report_observed(work, group);
         return;
     }
     if (group == NULL) {
         find_network(work);
         return;
     }
-    if (keeping->id.len == 0) {
-        keeping->id = tt_str(tt_arena_strndup(aws_call(work)->arena, id.ptr, id.len), id.len);
+    if (sync_state->id.len == 0) {
+        sync_state->id = tt_str(tt_arena_strndup(aws_call(work)->arena, id.ptr, id.len), id.len);
     }
-    if (keeping->id.ptr == NULL) {
+    if (sync_state->id.ptr == NULL) {
         aws_fail(work, TT_ETOOLARGE, "the security group's state exceeds the size limit");
     } else {
         compare(work, group);
     }
 }
 
-static void begin(struct aws_work *work, bool is_look,
-                  void (*then)(struct aws_work *work, struct tt_str with))
+static void begin(struct aws_work *work, bool is_refresh,
+                  void (*then)(struct aws_work *work, struct tt_str result))
 {
-    struct keeping *keeping = tt_arena_alloc(aws_call(work)->arena, sizeof *keeping);
-    if (keeping == NULL) {
+    struct sync_state *sync_state = tt_arena_alloc(aws_call(work)->arena, sizeof *sync_state);
+    if (sync_state == NULL) {
         aws_fail(work, TT_ETOOLARGE, "the security group's state exceeds the size limit");
         return;
     }
-    *keeping = (struct keeping){.outer = *aws_state(work), .then = then, .is_look = is_look};
-    *aws_state(work) = keeping;
-    look(work, seen);
+    *sync_state = (struct sync_state){.outer = *aws_state(work), .then = then, .is_refresh = is_refresh};
+    *aws_state(work) = sync_state;
+    describe_group(work, on_group);
 }
 
-void aws_group_keep(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id))
+void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id))
 {
     begin(work, false, then);
 }
 
-void aws_group_look(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str is))
+void aws_group_refresh(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str actual))
 {
     begin(work, true, then);
 }
 
 /* ---- deleting ---- */
 
-static void has_removed(struct aws_work *work, const struct aws_answer *answer)
+static void on_deleted(struct aws_work *work, const struct aws_response *response)
 {
-    if (tt_str_starts(answer->error, TT_STR("DependencyViolation"))) {
+    if (tt_str_starts(response->error, TT_STR("DependencyViolation"))) {
         aws_wait(work, aws_group_remove, "the security group is still in use");
     } else {
         aws_done(work, TT_STR("{}"));
     }
 }
 
-static void seen_to_remove(struct aws_work *work, const struct aws_answer *answer)
+static void on_group_for_delete(struct aws_work *work, const struct aws_response *response)
 {
-    struct tt_str id = xml_text(xml_first(answer->root, "securityGroupInfo"), "groupId");
+    struct tt_str id = xml_text(xml_first(response->root, "securityGroupInfo"), "groupId");
     if (id.len == 0) {
         aws_done(work, TT_STR("{}"));
         return;
     }
     aws_query(work, "ec2", "DeleteSecurityGroup");
     aws_put(work, id, "GroupId");
-    aws_send(work, "DependencyViolation InvalidGroup.NotFound", has_removed);
+    aws_send(work, "DependencyViolation InvalidGroup.NotFound", on_deleted);
 }
 
 void aws_group_remove(struct aws_work *work)
 {
-    look(work, seen_to_remove);
+    describe_group(work, on_group_for_delete);
 }

@@ -14,7 +14,7 @@ enum { XML_SIZE_MAX = 100 << 10, PATH_SIZE_MAX = 2 << 10 };
 
 struct records {
     char name[DNS_NAME_SIZE];       /* fully qualified, with a trailing dot */
-    struct dns_record_set wanted;   /* from the request; no values for a removal */
+    struct dns_record_set desired;   /* from the request; no values for a removal */
     struct dns_record_set expected; /* a write's prerequisite */
     bool is_write;                  /* otherwise a refresh */
 };
@@ -60,28 +60,28 @@ static struct tt_str unquote(struct tt_arena *arena, struct tt_str text)
 static const struct xml_node *find(const struct records *records, const struct xml_node *root)
 {
     const struct xml_node *set = xml_first(root, "ResourceRecordSets");
-    struct tt_str name = xml_text(set, "Name"), wanted = tt_str_c(records->name);
-    if (tt_str_starts(name, TT_STR("\\052")) && tt_str_starts(wanted, TT_STR("*"))) {
+    struct tt_str name = xml_text(set, "Name"), desired = tt_str_c(records->name);
+    if (tt_str_starts(name, TT_STR("\\052")) && tt_str_starts(desired, TT_STR("*"))) {
         name = tt_str_skip(name, sizeof "\\052" - 1);
-        wanted = tt_str_skip(wanted, 1);
+        desired = tt_str_skip(desired, 1);
     }
-    return tt_str_eq_nocase(name, wanted) &&
-                   tt_str_eq_c(xml_text(set, "Type"), records->wanted.type)
+    return tt_str_eq_nocase(name, desired) &&
+                   tt_str_eq_c(xml_text(set, "Type"), records->desired.type)
                ? set
                : NULL;
 }
 
 /* Converts the set to sorted canonical values, as in a DNS response. An alias record is an error,
  * because it exists but has no values. */
-static int read_there(struct aws_work *work, const struct xml_node *set, struct dns_answer *ret,
+static int read_observed(struct aws_work *work, const struct xml_node *set, struct dns_response *ret,
                       struct tt_err *err)
 {
     struct tt_arena *arena = aws_call(work)->arena;
     const struct records *records = records_of(work);
-    struct dns_record_set there = records->wanted;
+    struct dns_record_set observed = records->desired;
     struct tt_str *values = tt_arena_alloc(arena, DNS_VALUES_MAX * sizeof *values);
     uint64_t ttl = 0;
-    *ret = (struct dns_answer){.value_count = 0};
+    *ret = (struct dns_response){.value_count = 0};
     if (set == NULL) {
         return TT_OK;
     }
@@ -92,25 +92,25 @@ static int read_there(struct aws_work *work, const struct xml_node *set, struct 
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "a Route 53 alias record has this name: delete it manually");
     }
-    there.values = values;
-    there.value_count = 0;
+    observed.values = values;
+    observed.value_count = 0;
     for (const struct xml_node *one = xml_first(set, "ResourceRecords");
-         one != NULL && there.value_count < DNS_VALUES_MAX; one = one->next) {
+         one != NULL && observed.value_count < DNS_VALUES_MAX; one = one->next) {
         struct tt_str value = xml_text(one, "Value");
-        values[there.value_count++] = is_text(&there) ? unquote(arena, value) : value;
+        values[observed.value_count++] = is_text(&observed) ? unquote(arena, value) : value;
     }
     (void)tt_str_to_u64(xml_text(set, "TTL"), &ttl); /* 0 never matches a desired TTL */
-    int r = dns_values(&there, arena, ret, err);
+    int r = dns_values(&observed, arena, ret, err);
     ret->ttl = (uint32_t)ttl;
     return r;
 }
 
-static bool is_expected(struct aws_work *work, const struct dns_answer *there)
+static bool is_expected(struct aws_work *work, const struct dns_response *observed)
 {
     const struct dns_record_set *expected = &records_of(work)->expected;
-    bool is_same = expected->value_count == there->rdata_count;
-    for (size_t i = 0; is_same && i < there->rdata_count; i++) {
-        is_same = tt_str_eq(expected->values[i], there->rdata[i]);
+    bool is_same = expected->value_count == observed->rdata_count;
+    for (size_t i = 0; is_same && i < observed->rdata_count; i++) {
+        is_same = tt_str_eq(expected->values[i], observed->rdata[i]);
     }
     return is_same;
 }
@@ -118,30 +118,30 @@ static bool is_expected(struct aws_work *work, const struct dns_answer *there)
 /* ---- changes ---- */
 
 /* Writes the path of the zone's record sets; for a query, it selects the set's name and type. */
-static void put_path(struct aws_work *work, bool is_question, struct tt_buf *path)
+static void put_path(struct aws_work *work, bool is_query, struct tt_buf *path)
 {
     const struct records *records = records_of(work);
     tt_buf_c(path, "/2013-04-01/hostedzone/");
     url_escape(path, tt_json_get_str(aws_call(work)->request, "hostedZoneId"));
     tt_buf_c(path, "/rrset");
-    if (is_question) {
+    if (is_query) {
         tt_buf_c(path, "?maxitems=1&name=");
         url_escape(path, tt_str_c(records->name));
-        tt_buf_printf(path, "&type=%s", records->wanted.type);
+        tt_buf_printf(path, "&type=%s", records->desired.type);
     }
 }
 
-static void has_changed(struct aws_work *work, const struct aws_answer *answer)
+static void on_changed(struct aws_work *work, const struct aws_response *response)
 {
-    if (answer->error.len == 0) {
+    if (response->error.len == 0) {
         aws_done(work, TT_STR("{}"));
-    } else if (tt_str_find_str(answer->message, TT_STR("but it already exists")) >= 0 ||
-               tt_str_find_str(answer->message, TT_STR("but it was not found")) >= 0 ||
-               tt_str_find_str(answer->message, TT_STR("do not match the current values")) >= 0) {
+    } else if (tt_str_find_str(response->message, TT_STR("but it already exists")) >= 0 ||
+               tt_str_find_str(response->message, TT_STR("but it was not found")) >= 0 ||
+               tt_str_find_str(response->message, TT_STR("do not match the current values")) >= 0) {
         aws_fail(work, TT_ECONFLICT, "the records were changed concurrently");
     } else {
         aws_fail(work, TT_EFORBIDDEN, "Route 53 rejected the records: %.*s",
-                 TT_STR_ARG(answer->message));
+                 TT_STR_ARG(response->message));
     }
 }
 
@@ -150,7 +150,7 @@ static void begin_change(struct aws_work *work, const char *action, struct tt_bu
     const struct records *records = records_of(work);
     tt_buf_printf(xml, "<Change><Action>%s</Action><ResourceRecordSet><Name>", action);
     xml_escape(xml, tt_str_c(records->name));
-    tt_buf_printf(xml, "</Name><Type>%s</Type><TTL>", records->wanted.type);
+    tt_buf_printf(xml, "</Name><Type>%s</Type><TTL>", records->desired.type);
 }
 
 static void end_change(struct tt_buf *xml)
@@ -168,7 +168,7 @@ static void put_value(struct tt_buf *xml, struct tt_str value)
 /* Sends the change batch. `set` is the existing set as Route 53 returned it, or NULL. */
 static void change(struct aws_work *work, const struct xml_node *set)
 {
-    const struct dns_record_set *wanted = &records_of(work)->wanted;
+    const struct dns_record_set *desired = &records_of(work)->desired;
     TT_AUTO_BUF struct tt_buf xml;
     TT_AUTO_BUF struct tt_buf text;
     TT_AUTO_BUF struct tt_buf path;
@@ -187,15 +187,15 @@ static void change(struct aws_work *work, const struct xml_node *set)
         }
         end_change(&xml);
     }
-    if (wanted->value_count > 0) {
+    if (desired->value_count > 0) {
         begin_change(work, "CREATE", &xml);
-        tt_buf_printf(&xml, "%u</TTL><ResourceRecords>", wanted->ttl);
-        for (size_t i = 0; i < wanted->value_count; i++) {
+        tt_buf_printf(&xml, "%u</TTL><ResourceRecords>", desired->ttl);
+        for (size_t i = 0; i < desired->value_count; i++) {
             tt_buf_reset(&text);
-            if (is_text(wanted)) {
-                dns_quote_text(wanted->values[i], &text);
+            if (is_text(desired)) {
+                dns_quote_text(desired->values[i], &text);
             } else {
-                tt_buf_str(&text, wanted->values[i]);
+                tt_buf_str(&text, desired->values[i]);
             }
             put_value(&xml, tt_buf_view(&text));
         }
@@ -211,32 +211,32 @@ static void change(struct aws_work *work, const struct xml_node *set)
                                   .action = "ChangeResourceRecordSets",
                                   .path = tt_buf_view(&path),
                                   .body = tt_buf_view(&xml)};
-    aws_send_rest(work, &rest, "InvalidChangeBatch", has_changed);
+    aws_send_rest(work, &rest, "InvalidChangeBatch", on_changed);
 }
 
 /* ---- the chain ---- */
 
-static void seen(struct aws_work *work, const struct aws_answer *answer)
+static void on_listed(struct aws_work *work, const struct aws_response *response)
 {
     struct records *records = records_of(work);
     struct tt_arena *arena = aws_call(work)->arena;
-    const struct xml_node *set = find(records, answer->root);
+    const struct xml_node *set = find(records, response->root);
     bool was_there = yyjson_is_true(yyjson_obj_get(aws_call(work)->request, "wasThere"));
-    struct dns_answer there;
+    struct dns_response observed;
     struct tt_err err;
     tt_err_init(&err);
-    int r = read_there(work, set, &there, &err);
+    int r = read_observed(work, set, &observed, &err);
     if (r != TT_OK) {
         aws_fail(work, r, "%s", tt_err_cause(&err));
     } else if (!records->is_write) {
         TT_AUTO_BUF struct tt_buf json;
         tt_buf_init(&json, TT_EFFECT_RESULT_SIZE_MAX);
-        record_set_tell(&records->wanted, &there, arena, &json);
+        record_set_write_result(&records->desired, &observed, arena, &json);
         aws_done(work, tt_buf_view(&json));
-    } else if ((there.value_count == 0 || (aws_has_changed(work) && !was_there)) &&
-               record_set_fits(&records->wanted, &there, arena)) {
+    } else if ((observed.value_count == 0 || (aws_has_changed(work) && !was_there)) &&
+               record_set_matches(&records->desired, &observed, arena)) {
         aws_done(work, TT_STR("{}")); /* already absent, or an earlier attempt succeeded */
-    } else if (!is_expected(work, &there)) {
+    } else if (!is_expected(work, &observed)) {
         aws_fail(work, TT_ECONFLICT, "the records were changed concurrently");
     } else {
         change(work, set);
@@ -247,7 +247,7 @@ void aws_records(struct aws_work *work)
 {
     struct tt_effect_call *call = aws_call(work);
     struct records *records = tt_arena_alloc(call->arena, sizeof *records);
-    struct tt_str what = tt_json_get_str(call->request, "do");
+    struct tt_str verb = tt_json_get_str(call->request, "do");
     TT_AUTO_BUF struct tt_buf path;
     struct tt_err err;
     tt_err_init(&err);
@@ -256,26 +256,26 @@ void aws_records(struct aws_work *work)
         aws_fail(work, TT_ETOOLARGE, "the records exceed the size limit");
         return;
     }
-    *records = (struct records){.is_write = !tt_str_starts(what, TT_STR("look"))};
+    *records = (struct records){.is_write = !tt_str_starts(verb, TT_STR("look"))};
     *aws_state(work) = records;
-    int r = record_set_read(call, "values", &records->wanted, &err);
+    int r = record_set_read(call, "values", &records->desired, &err);
     if (r == TT_OK) {
         r = record_set_read(call, "expected", &records->expected, &err);
     }
     if (r == TT_OK) {
-        r = dns_full_name(&records->wanted, records->name, &err);
+        r = dns_full_name(&records->desired, records->name, &err);
     }
     if (r != TT_OK) {
         aws_fail(work, r, "%s", tt_err_cause(&err));
         return;
     }
-    if (tt_str_starts(what, TT_STR("remove"))) {
-        records->wanted.value_count = 0;
+    if (tt_str_starts(verb, TT_STR("remove"))) {
+        records->desired.value_count = 0;
     }
     put_path(work, true, &path);
     const struct aws_rest rest = {.service = "route53",
                                   .method = "GET",
                                   .action = "ListResourceRecordSets",
                                   .path = tt_buf_view(&path)};
-    aws_send_rest(work, &rest, "", seen);
+    aws_send_rest(work, &rest, "", on_listed);
 }

@@ -21,8 +21,8 @@ struct machine {
     char dead[ID_SIZE_MAX]; /* the last known instance, or "" */
     unsigned unseen;        /* consecutive responses without an instance */
     bool is_new;            /* launched by this call */
-    bool is_going;
-    bool is_look;           /* read-only */
+    bool is_deleting;
+    bool is_refresh;           /* read-only */
     struct tt_str firewall; /* observed rules as JSON; empty if not read */
 };
 
@@ -31,7 +31,7 @@ static struct machine *machine_of(struct aws_work *work)
     return *aws_state(work);
 }
 
-static bool begin(struct aws_work *work, bool is_going)
+static bool begin(struct aws_work *work, bool is_deleting)
 {
     struct machine *machine = tt_arena_alloc(aws_call(work)->arena, sizeof *machine);
     if (machine == NULL) {
@@ -39,7 +39,7 @@ static bool begin(struct aws_work *work, bool is_going)
         return false;
     }
     struct tt_str known = tt_json_get_str(aws_input(work), "machine");
-    *machine = (struct machine){.is_going = is_going};
+    *machine = (struct machine){.is_deleting = is_deleting};
     (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(known)); /* an ID fits */
     *aws_state(work) = machine;
     return true;
@@ -53,18 +53,18 @@ static enum aws_instance_state state_of(struct tt_str name)
                                         [AWS_INSTANCE_RUNNING] = "running",
                                         [AWS_INSTANCE_STOPPING] = "stopping",
                                         [AWS_INSTANCE_STOPPED] = "stopped",
-                                        [AWS_INSTANCE_ENDING] = "shutting-down"};
+                                        [AWS_INSTANCE_TERMINATING] = "shutting-down"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (tt_str_eq_c(name, names[i])) {
             return (enum aws_instance_state)i;
         }
     }
-    return AWS_INSTANCE_GONE;
+    return AWS_INSTANCE_TERMINATED;
 }
 
 static bool is_alive(const struct aws_instance *instance)
 {
-    return instance->state < AWS_INSTANCE_ENDING;
+    return instance->state < AWS_INSTANCE_TERMINATING;
 }
 
 /* Keeps the oldest live instance, and the newest terminated one as the predecessor. */
@@ -80,12 +80,12 @@ void aws_instances_read(const struct xml_node *root, struct aws_instances *ret)
                                                  state_of(xml_text(item, "instanceState.name")),
                                              .private_address = xml_text(item, "privateIpAddress"),
                                              .public_address = xml_text(item, "ipAddress"),
-                                             .begun = xml_text(item, "launchTime")};
+                                             .launch_time = xml_text(item, "launchTime")};
             struct aws_instance *best = is_alive(&one) ? &ret->kept : &ret->dead;
-            int order = tt_str_cmp(one.begun, best->begun);
+            int order = tt_str_cmp(one.launch_time, best->launch_time);
             order = order != 0 ? order : tt_str_cmp(one.id, best->id);
             bool is_better = best->id.len == 0 || (is_alive(&one) ? order < 0 : order > 0);
-            ret->ending += one.state == AWS_INSTANCE_ENDING;
+            ret->terminating += one.state == AWS_INSTANCE_TERMINATING;
             ret->count += is_alive(&one);
             if (is_alive(&one) && ret->count > 1) {
                 ret->surplus = is_better ? best->id : one.id;
@@ -97,25 +97,25 @@ void aws_instances_read(const struct xml_node *root, struct aws_instances *ret)
 
 /* ---- apply ---- */
 
-static void look(struct aws_work *work);
+static void describe(struct aws_work *work);
 
-static void look_again(struct aws_work *work, const struct aws_answer *answer)
+static void wait_and_describe(struct aws_work *work, const struct aws_response *response)
 {
-    (void)answer;
-    aws_wait(work, look, "waiting for EC2 to change the instance");
+    (void)response;
+    aws_wait(work, describe, "waiting for EC2 to change the instance");
 }
 
 static void act_on(struct aws_work *work, const char *action, struct tt_str id)
 {
     aws_query(work, "ec2", action);
     aws_put(work, id, "InstanceId.1");
-    aws_send(work, "InvalidInstanceID.NotFound IncorrectInstanceState", look_again);
+    aws_send(work, "InvalidInstanceID.NotFound IncorrectInstanceState", wait_and_describe);
 }
 
-static void has_run(struct aws_work *work, const struct aws_answer *answer)
+static void on_launched(struct aws_work *work, const struct aws_response *response)
 {
     machine_of(work)->is_new = true;
-    look_again(work, answer);
+    wait_and_describe(work, response);
 }
 
 /* Adds the authorized keys as cloud-init user data. Fails the work and returns false if they do not
@@ -186,12 +186,12 @@ static void run(struct aws_work *work)
     }
     if (put_user_data(work)) {
         put_tags(work);
-        aws_send(work, "", has_run);
+        aws_send(work, "", on_launched);
     }
 }
 
 /* Completes a refresh that found the instance not running. */
-static void tell_down(struct aws_work *work, struct tt_str id, const char *how)
+static void report_down(struct aws_work *work, struct tt_str id, const char *how)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 10);
@@ -199,18 +199,18 @@ static void tell_down(struct aws_work *work, struct tt_str id, const char *how)
     aws_done(work, tt_buf_view(&text));
 }
 
-static void tell(struct aws_work *work, const struct aws_instance *instance)
+static void report_running(struct aws_work *work, const struct aws_instance *instance)
 {
     bool is_public = yyjson_is_true(tt_json_get(aws_input(work), "aws.publicAddress"));
     struct tt_str address = is_public ? instance->public_address : instance->private_address;
     TT_AUTO_BUF struct tt_buf text;
     struct tt_json_writer w;
-    if (address.len == 0 && machine_of(work)->is_look) {
-        tell_down(work, instance->id, "has no address");
+    if (address.len == 0 && machine_of(work)->is_refresh) {
+        report_down(work, instance->id, "has no address");
         return;
     }
     if (address.len == 0) {
-        aws_wait(work, look, "the instance %.*s has no %s address%s", TT_STR_ARG(instance->id),
+        aws_wait(work, describe, "the instance %.*s has no %s address%s", TT_STR_ARG(instance->id),
                  is_public ? "public" : "private",
                  is_public ? ": use a subnet that assigns one, or remove publicAddress" : "");
         return;
@@ -225,7 +225,7 @@ static void tell(struct aws_work *work, const struct aws_instance *instance)
     tt_json_bool(&w, "looks", true);
     if (machine_of(work)->firewall.len > 0) {
         tt_json_raw(&w, "firewall", machine_of(work)->firewall);
-    } else if (!machine_of(work)->is_look) {
+    } else if (!machine_of(work)->is_refresh) {
         tt_json_bool(&w, "firewall", machine_of(work)->group.len > 0);
     }
     tt_json_object_end(&w);
@@ -236,101 +236,101 @@ static void tell(struct aws_work *work, const struct aws_instance *instance)
 static void replace(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
-    if (machine->is_look) {
-        tell_down(work, tt_str_c(machine->dead), "no longer exists");
+    if (machine->is_refresh) {
+        report_down(work, tt_str_c(machine->dead), "no longer exists");
     } else {
         run(work);
     }
 }
 
 /* Handles an empty response. A recently seen or launched instance may not be visible yet. */
-static void miss(struct aws_work *work)
+static void handle_missing(struct aws_work *work)
 {
     struct machine *machine = machine_of(work);
     bool may_be_unseen = machine->is_new || machine->dead[0] != '\0';
     if (may_be_unseen && (machine->is_new || machine->unseen < UNSEEN_MAX)) {
         machine->unseen++;
-        aws_wait(work, look, "the instance is not visible in EC2 yet");
+        aws_wait(work, describe, "the instance is not visible in EC2 yet");
     } else {
         replace(work);
     }
 }
 
-static void mend(struct aws_work *work, const struct aws_instance *instance)
+static void handle_live(struct aws_work *work, const struct aws_instance *instance)
 {
-    bool is_look = machine_of(work)->is_look;
+    bool is_refresh = machine_of(work)->is_refresh;
     switch (instance->state) {
     case AWS_INSTANCE_RUNNING:
-        tell(work, instance);
+        report_running(work, instance);
         break;
     case AWS_INSTANCE_STOPPED:
-        if (is_look) {
-            tell_down(work, instance->id, "is stopped");
+        if (is_refresh) {
+            report_down(work, instance->id, "is stopped");
         } else {
             act_on(work, "StartInstances", instance->id);
         }
         break;
     case AWS_INSTANCE_PENDING:
     case AWS_INSTANCE_STOPPING:
-    case AWS_INSTANCE_ENDING:
-    case AWS_INSTANCE_GONE:
-        if (is_look && instance->state == AWS_INSTANCE_STOPPING) {
-            tell_down(work, instance->id, "is stopping");
+    case AWS_INSTANCE_TERMINATING:
+    case AWS_INSTANCE_TERMINATED:
+        if (is_refresh && instance->state == AWS_INSTANCE_STOPPING) {
+            report_down(work, instance->id, "is stopping");
         } else {
-            aws_wait(work, look, "the instance %.*s is %s", TT_STR_ARG(instance->id),
+            aws_wait(work, describe, "the instance %.*s is %s", TT_STR_ARG(instance->id),
                      instance->state == AWS_INSTANCE_PENDING ? "starting" : "stopping");
         }
         break;
     }
 }
 
-static void seen_for_delete(struct aws_work *work, const struct aws_instances *there);
+static void continue_delete(struct aws_work *work, const struct aws_instances *observed);
 
-static void seen(struct aws_work *work, const struct aws_answer *answer)
+static void on_described(struct aws_work *work, const struct aws_response *response)
 {
     struct machine *machine = machine_of(work);
-    struct aws_instances there;
-    aws_instances_read(answer->root, &there);
+    struct aws_instances observed;
+    aws_instances_read(response->root, &observed);
     /* The predecessor is still visible, and the new instance is not yet. */
-    bool is_late = machine->is_new && tt_str_eq_c(there.dead.id, machine->dead);
+    bool is_late = machine->is_new && tt_str_eq_c(observed.dead.id, machine->dead);
     /* A terminated predecessor reveals nothing about its successor, which may not be visible. */
     bool is_older =
-        machine->is_look && machine->dead[0] != '\0' && !tt_str_eq_c(there.dead.id, machine->dead);
-    if (machine->is_going) {
-        seen_for_delete(work, &there);
+        machine->is_refresh && machine->dead[0] != '\0' && !tt_str_eq_c(observed.dead.id, machine->dead);
+    if (machine->is_deleting) {
+        continue_delete(work, &observed);
         return;
     }
-    if (there.surplus.len > 0 && !machine->is_look) {
-        act_on(work, "TerminateInstances", there.surplus);
-    } else if (there.count > 0) {
-        mend(work, &there.kept);
-    } else if (there.dead.id.len > 0 && !is_late && !is_older) {
+    if (observed.surplus.len > 0 && !machine->is_refresh) {
+        act_on(work, "TerminateInstances", observed.surplus);
+    } else if (observed.count > 0) {
+        handle_live(work, &observed.kept);
+    } else if (observed.dead.id.len > 0 && !is_late && !is_older) {
         /* The instance is known to be terminated. */
-        bool is_ours = machine->is_new;
-        (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(there.dead.id));
-        if (is_ours) {
+        bool was_launched = machine->is_new;
+        (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(observed.dead.id));
+        if (was_launched) {
             aws_fail(work, TT_ETIMEOUT, "the instance %s terminated immediately after launch",
                      machine->dead);
         } else {
             replace(work);
         }
     } else {
-        miss(work);
+        handle_missing(work);
     }
 }
 
-static void look(struct aws_work *work)
+static void describe(struct aws_work *work)
 {
     aws_query(work, "ec2", "DescribeInstances");
     aws_put(work, TT_STR("tag:" AWS_TAG), "Filter.1.Name");
     aws_put(work, tt_json_get_str(aws_input(work), "uid"), "Filter.1.Value.1");
-    aws_send(work, "", seen);
+    aws_send(work, "", on_described);
 }
 
-static void is_grouped(struct aws_work *work, struct tt_str group)
+static void on_group_applied(struct aws_work *work, struct tt_str group)
 {
     machine_of(work)->group = group;
-    look(work);
+    describe(work);
 }
 
 /* Reports whether the Server uses existing security groups instead of a managed one. */
@@ -339,22 +339,22 @@ static bool has_own_groups(struct aws_work *work)
     return yyjson_arr_size(tt_json_get(aws_input(work), "aws.securityGroupIds")) > 0;
 }
 
-static void is_guarded(struct aws_work *work, struct tt_str firewall)
+static void on_group_read(struct aws_work *work, struct tt_str firewall)
 {
     machine_of(work)->firewall = firewall;
-    look(work);
+    describe(work);
 }
 
-void aws_server_look(struct aws_work *work)
+void aws_server_refresh(struct aws_work *work)
 {
     if (!begin(work, false)) {
         return;
     }
-    machine_of(work)->is_look = true;
+    machine_of(work)->is_refresh = true;
     if (has_own_groups(work)) {
-        look(work);
+        describe(work);
     } else {
-        aws_group_look(work, is_guarded);
+        aws_group_refresh(work, on_group_read);
     }
 }
 
@@ -364,22 +364,22 @@ void aws_server_apply(struct aws_work *work)
         return;
     }
     if (has_own_groups(work)) {
-        look(work);
+        describe(work);
     } else {
-        aws_group_keep(work, is_grouped);
+        aws_group_apply(work, on_group_applied);
     }
 }
 
 /* ---- delete ---- */
 
-static void seen_for_delete(struct aws_work *work, const struct aws_instances *there)
+static void continue_delete(struct aws_work *work, const struct aws_instances *observed)
 {
-    if (there->count > 0) {
-        act_on(work, "TerminateInstances", there->kept.id);
-    } else if (there->ending > 0) {
-        aws_wait(work, look, "the instance %.*s is terminating", TT_STR_ARG(there->dead.id));
-    } else if (there->dead.id.len == 0 && machine_of(work)->unseen++ < UNSEEN_MAX) {
-        aws_wait(work, look, "the instance is not visible in EC2 yet");
+    if (observed->count > 0) {
+        act_on(work, "TerminateInstances", observed->kept.id);
+    } else if (observed->terminating > 0) {
+        aws_wait(work, describe, "the instance %.*s is terminating", TT_STR_ARG(observed->dead.id));
+    } else if (observed->dead.id.len == 0 && machine_of(work)->unseen++ < UNSEEN_MAX) {
+        aws_wait(work, describe, "the instance is not visible in EC2 yet");
     } else {
         aws_group_remove(work);
     }
@@ -388,6 +388,6 @@ static void seen_for_delete(struct aws_work *work, const struct aws_instances *t
 void aws_server_delete(struct aws_work *work)
 {
     if (begin(work, true)) {
-        look(work);
+        describe(work);
     }
 }

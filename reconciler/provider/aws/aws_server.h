@@ -13,22 +13,22 @@ enum aws_instance_state { /* states before TERMINATING are live */
                           AWS_INSTANCE_RUNNING,
                           AWS_INSTANCE_STOPPING,
                           AWS_INSTANCE_STOPPED,
-                          AWS_INSTANCE_ENDING,
-                          AWS_INSTANCE_GONE,
+                          AWS_INSTANCE_TERMINATING,
+                          AWS_INSTANCE_TERMINATED,
 };
 struct aws_instance {
     struct tt_str id;              /* "i-..."; empty if there is none */
     enum aws_instance_state state;
     struct tt_str private_address; /* may be empty */
     struct tt_str public_address;  /* may be empty */
-    struct tt_str begun;           /* sorts chronologically as text */
+    struct tt_str launch_time;           /* sorts chronologically as text */
 };
 struct aws_instances {
     struct aws_instance kept; /* the oldest live instance */
     struct aws_instance dead; /* the newest terminated or terminating instance */
     struct tt_str surplus;    /* ID of another live instance, or empty */
     size_t count;             /* live instances */
-    size_t ending;            /* terminating instances */
+    size_t terminating;            /* terminating instances */
 };
 /* Parses a DescribeInstances response. */
 void aws_instances_read(const struct xml_node *root, struct aws_instances *ret);
@@ -50,15 +50,15 @@ struct aws_rules {
 void aws_rules_read(const struct xml_node *group, struct aws_rules *ret);
 /* Expands the `firewall` of a Server's input into permissions. New strings are allocated in the
  * arena. */
-void aws_rules_wanted(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret);
+void aws_rules_desired(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret);
 /* Removes the permissions in `removed` from `rules`. */
-void aws_rules_without(struct aws_rules *of, const struct aws_rules *but);
+void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed);
 
 /* aws_group_apply reconciles the Server's security group with its FirewallRules and passes its ID
  * to `then`. aws_group_remove deletes the group and ends the work. */
-void aws_group_keep(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id));
+void aws_group_apply(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str id));
 void aws_group_remove(struct aws_work *work);
 /* Reads the security group and passes its rules to `then`, in a provider's JSON format. */
-void aws_group_look(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str is));
+void aws_group_refresh(struct aws_work *work, void (*then)(struct aws_work *work, struct tt_str actual));
 
 #endif

@@ -17,7 +17,7 @@
 
 #define PREFIX "infra.tutti.dev/"
 /* Sleeping uses a third of a watch's timeout, which leaves time for slow responses. */
-enum { TARGETS_MAX = 64, REST_MS = 2000, RESTS_MAX = 10 };
+enum { TARGETS_MAX = 64, POLL_MS = 2000, POLLS_MAX = 10 };
 
 struct target {
     struct tt_str name;    /* "NAMESPACE.NAME" */
@@ -30,11 +30,11 @@ struct target {
 struct targets {
     struct target list[TARGETS_MAX]; /* sorted by name */
     size_t count;
-    unsigned rests;                  /* polls so far */
+    unsigned polls;                  /* polls so far */
     bool is_write;                   /* otherwise a watch */
     size_t next;                     /* index of the next command */
     bool is_outside;                 /* the address is outside the group's VPC */
-    struct tt_str complaint;         /* the first error */
+    struct tt_str error;         /* the first error */
 };
 
 static struct targets *targets_of(struct aws_work *work)
@@ -42,9 +42,9 @@ static struct targets *targets_of(struct aws_work *work)
     return *aws_state(work);
 }
 
-static void look(struct aws_work *work);
+static void describe_tags(struct aws_work *work);
 
-static struct tt_str keep(struct aws_work *work, struct tt_str text)
+static struct tt_str copy_str(struct aws_work *work, struct tt_str text)
 {
     const char *copy =
         tt_arena_strndup(aws_call(work)->arena, text.ptr != NULL ? text.ptr : "", text.len);
@@ -52,7 +52,7 @@ static struct tt_str keep(struct aws_work *work, struct tt_str text)
 }
 
 /* Formats an address as HAProxy does: "10.0.0.1:80", "[::1]:80". */
-static struct tt_str join(struct aws_work *work, struct tt_str ip, struct tt_str port)
+static struct tt_str format_address(struct aws_work *work, struct tt_str ip, struct tt_str port)
 {
     bool is_v6 = tt_str_find(ip, ':') >= 0;
     const char *text = tt_arena_printf(aws_call(work)->arena, is_v6 ? "[%.*s]:%.*s" : "%.*s:%.*s",
@@ -75,8 +75,8 @@ static void read_tags(struct aws_work *work, const struct xml_node *root)
             !tt_str_cut(&rest, ' ', &address)) {
             continue;
         }
-        struct target one = {.name = keep(work, tt_str_skip(key, sizeof PREFIX - 1)),
-                             .address = keep(work, address),
+        struct target one = {.name = copy_str(work, tt_str_skip(key, sizeof PREFIX - 1)),
+                             .address = copy_str(work, address),
                              .state = "Out"};
         (void)tt_str_to_u64(rest, &one.weight); /* an invalid weight is repaired later */
         for (; at > 0 && tt_str_cmp(targets->list[at - 1].name, one.name) > 0; at--) {
@@ -95,7 +95,7 @@ static void read_health(struct aws_work *work, const struct xml_node *root)
          item != NULL; item = item->next) {
         struct tt_str state = xml_text(item, "TargetHealth.State");
         struct tt_str address =
-            join(work, xml_text(item, "Target.Id"), xml_text(item, "Target.Port"));
+            format_address(work, xml_text(item, "Target.Id"), xml_text(item, "Target.Port"));
         for (size_t i = 0; i < targets->count; i++) {
             struct target *target = &targets->list[i];
             if (tt_str_eq(target->address, address)) {
@@ -104,7 +104,7 @@ static void read_health(struct aws_work *work, const struct xml_node *root)
                                 : tt_str_eq_c(state, "healthy") ? "Up"
                                 : tt_str_eq_c(state, "initial") ? "Starting"
                                                                 : "Down";
-                target->check = keep(work, xml_text(item, "TargetHealth.Description"));
+                target->check = copy_str(work, xml_text(item, "TargetHealth.Description"));
             }
         }
     }
@@ -136,14 +136,14 @@ static void write_servers(const struct targets *targets, struct tt_buf *json)
 
 /* ---- commands ---- */
 
-static void next_order(struct aws_work *work);
+static void next_command(struct aws_work *work);
 
 static struct tt_str group_of(struct aws_work *work)
 {
     return tt_json_get_str(aws_call(work)->request, "targetGroupArn");
 }
 
-static yyjson_val *order_of(struct aws_work *work)
+static yyjson_val *command_of(struct aws_work *work)
 {
     return yyjson_arr_get(yyjson_obj_get(aws_call(work)->request, "orders"),
                           targets_of(work)->next);
@@ -160,15 +160,15 @@ static struct target *find(struct aws_work *work, struct tt_str name)
     return NULL;
 }
 
-static void has_ordered(struct aws_work *work, const struct aws_answer *answer)
+static void on_command_done(struct aws_work *work, const struct aws_response *response)
 {
     struct targets *targets = targets_of(work);
-    if (answer->error.len > 0 && targets->complaint.len == 0) {
-        targets->complaint = keep(work, answer->message);
+    if (response->error.len > 0 && targets->error.len == 0) {
+        targets->error = copy_str(work, response->message);
     }
     targets->is_outside = false;
     targets->next++;
-    next_order(work);
+    next_command(work);
 }
 
 static void put_target(struct aws_work *work, struct tt_str address)
@@ -184,44 +184,44 @@ static void put_target(struct aws_work *work, struct tt_str address)
     aws_put(work, tt_str_skip(address, colon), "Targets.member.1.Port");
 }
 
-static struct tt_str address_of(struct aws_work *work, yyjson_val *order)
+static struct tt_str address_of(struct aws_work *work, yyjson_val *command)
 {
     char port[TT_U64_DIGITS_MAX];
-    size_t size = tt_u64_digits((uint64_t)tt_json_get_i64(order, "port", 0), port);
-    return join(work, tt_json_get_str(order, "ip"), tt_str(port, size));
+    size_t size = tt_u64_digits((uint64_t)tt_json_get_i64(command, "port", 0), port);
+    return format_address(work, tt_json_get_str(command, "ip"), tt_str(port, size));
 }
 
-static void enter(struct aws_work *work);
+static void register_target(struct aws_work *work);
 
 /* Retries a failed registration for all zones, as required for an address outside the VPC, such as
  * in a data centre. */
-static void has_entered(struct aws_work *work, const struct aws_answer *answer)
+static void on_registered(struct aws_work *work, const struct aws_response *response)
 {
     struct targets *targets = targets_of(work);
-    if (answer->error.len > 0 && !targets->is_outside) {
+    if (response->error.len > 0 && !targets->is_outside) {
         targets->is_outside = true;
-        enter(work);
+        register_target(work);
     } else {
-        has_ordered(work, answer);
+        on_command_done(work, response);
     }
 }
 
-static void enter(struct aws_work *work)
+static void register_target(struct aws_work *work)
 {
     aws_query(work, "elasticloadbalancing", "RegisterTargets");
-    put_target(work, address_of(work, order_of(work)));
+    put_target(work, address_of(work, command_of(work)));
     if (targets_of(work)->is_outside) {
         aws_put(work, TT_STR("all"), "Targets.member.1.AvailabilityZone");
     }
-    aws_send(work, AWS_ANY_ERROR, has_entered);
+    aws_send(work, AWS_ANY_ERROR, on_registered);
 }
 
-static void has_noted(struct aws_work *work, const struct aws_answer *answer)
+static void on_tagged(struct aws_work *work, const struct aws_response *response)
 {
-    if (answer->error.len > 0) {
-        has_ordered(work, answer);
+    if (response->error.len > 0) {
+        on_command_done(work, response);
     } else {
-        enter(work);
+        register_target(work);
     }
 }
 
@@ -232,24 +232,24 @@ static void put_tag(struct aws_work *work, const char *field, struct tt_str name
     aws_put(work, tt_str_c(key != NULL ? key : ""), "%s", field);
 }
 
-static void note(struct aws_work *work)
+static void write_tag(struct aws_work *work)
 {
-    yyjson_val *order = order_of(work);
+    yyjson_val *command = command_of(work);
     const char *value =
-        tt_arena_printf(aws_call(work)->arena, "%.*s %lld", TT_STR_ARG(address_of(work, order)),
-                        (long long)tt_json_get_i64(order, "weight", 0));
+        tt_arena_printf(aws_call(work)->arena, "%.*s %lld", TT_STR_ARG(address_of(work, command)),
+                        (long long)tt_json_get_i64(command, "weight", 0));
     aws_query(work, "elasticloadbalancing", "AddTags");
-    put_tag(work, "Tags.member.1.Key", tt_json_get_str(order, "name"));
+    put_tag(work, "Tags.member.1.Key", tt_json_get_str(command, "name"));
     aws_put(work, tt_str_c(value != NULL ? value : ""), "Tags.member.1.Value");
-    aws_send(work, AWS_ANY_ERROR, has_noted);
+    aws_send(work, AWS_ANY_ERROR, on_tagged);
 }
 
-static void has_moved(struct aws_work *work, const struct aws_answer *answer)
+static void on_deregistered(struct aws_work *work, const struct aws_response *response)
 {
-    if (answer->error.len > 0) {
-        has_ordered(work, answer);
+    if (response->error.len > 0) {
+        on_command_done(work, response);
     } else {
-        note(work);
+        write_tag(work);
     }
 }
 
@@ -261,7 +261,7 @@ static void deregister(struct aws_work *work, const struct target *target, aws_t
 }
 
 /* Reports whether another backend has the same address, as after recreation under another name. */
-static bool has_twin(const struct targets *targets, const struct target *target)
+static bool has_duplicate(const struct targets *targets, const struct target *target)
 {
     for (size_t i = 0; i < targets->count; i++) {
         const struct target *one = &targets->list[i];
@@ -273,58 +273,58 @@ static bool has_twin(const struct targets *targets, const struct target *target)
 }
 
 /* Deregisters the target, and removes its tag once it has drained or is cut off. */
-static void let_leave(struct aws_work *work, struct target *target, bool is_cut)
+static void remove_target(struct aws_work *work, struct target *target, bool is_cut)
 {
     bool is_registered = strcmp(target->state, "Out") != 0;
-    bool is_needed = has_twin(targets_of(work), target);
+    bool is_needed = has_duplicate(targets_of(work), target);
     if (is_registered && !is_needed) {
-        deregister(work, target, has_ordered);
+        deregister(work, target, on_command_done);
     } else if (is_needed || is_cut || !target->is_draining) {
         target->address = TT_STR(""); /* lets a duplicate deregister the address */
         aws_query(work, "elasticloadbalancing", "RemoveTags");
         put_tag(work, "TagKeys.member.1", target->name);
-        aws_send(work, AWS_ANY_ERROR, has_ordered);
+        aws_send(work, AWS_ANY_ERROR, on_command_done);
     } else {
         targets_of(work)->next++;
-        next_order(work);
+        next_command(work);
     }
 }
 
-static void tell_orders(struct aws_work *work)
+static void report_write(struct aws_work *work)
 {
     TT_AUTO_BUF struct tt_buf json;
     struct tt_json_writer w;
     tt_buf_init(&json, 4 << 10);
     tt_json_begin(&w, &json);
     tt_json_object(&w, NULL);
-    tt_json_str(&w, "complaint", targets_of(work)->complaint);
+    tt_json_str(&w, "complaint", targets_of(work)->error);
     tt_json_object_end(&w);
     aws_done(work, tt_buf_view(&json));
 }
 
-static void next_order(struct aws_work *work)
+static void next_command(struct aws_work *work)
 {
-    yyjson_val *order = order_of(work);
-    struct target *target = find(work, tt_json_get_str(order, "name"));
-    struct tt_str what = tt_json_get_str(order, "do");
-    bool is_cut = tt_str_eq_c(what, "cut");
-    if (order == NULL) {
-        tell_orders(work);
-    } else if (is_cut || tt_str_eq_c(what, "leave")) {
+    yyjson_val *command = command_of(work);
+    struct target *target = find(work, tt_json_get_str(command, "name"));
+    struct tt_str verb = tt_json_get_str(command, "do");
+    bool is_cut = tt_str_eq_c(verb, "cut");
+    if (command == NULL) {
+        report_write(work);
+    } else if (is_cut || tt_str_eq_c(verb, "leave")) {
         if (target != NULL) {
-            let_leave(work, target, is_cut);
+            remove_target(work, target, is_cut);
         } else {
             targets_of(work)->next++;
-            next_order(work);
+            next_command(work);
         }
-    } else if (target != NULL && !tt_str_eq(target->address, address_of(work, order)) &&
-               !has_twin(targets_of(work), target)) {
-        deregister(work, target, has_moved);
+    } else if (target != NULL && !tt_str_eq(target->address, address_of(work, command)) &&
+               !has_duplicate(targets_of(work), target)) {
+        deregister(work, target, on_deregistered);
     } else {
         if (target != NULL) {
-            target->address = address_of(work, order); /* the old address now belongs to its duplicate */
+            target->address = address_of(work, command); /* the old address now belongs to its duplicate */
         }
-        note(work);
+        write_tag(work);
     }
 }
 
@@ -335,43 +335,43 @@ static void compare(struct aws_work *work)
     struct targets *targets = targets_of(work);
     yyjson_val *seen = yyjson_obj_get(aws_call(work)->request, "seen");
     TT_AUTO_BUF struct tt_buf now;
-    TT_AUTO_BUF struct tt_buf then;
+    TT_AUTO_BUF struct tt_buf before;
     tt_buf_init(&now, TT_EFFECT_RESULT_SIZE_MAX);
-    tt_buf_init(&then, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_buf_init(&before, TT_EFFECT_RESULT_SIZE_MAX);
     write_servers(targets, &now);
     if (seen != NULL) {
-        tt_json_write(&then, seen);
+        tt_json_write(&before, seen);
     }
-    if (tt_str_eq(tt_buf_view(&now), tt_buf_view(&then)) && targets->rests++ < RESTS_MAX) {
-        aws_rest_for(work, REST_MS, look);
+    if (tt_str_eq(tt_buf_view(&now), tt_buf_view(&before)) && targets->polls++ < POLLS_MAX) {
+        aws_sleep(work, POLL_MS, describe_tags);
     } else {
         aws_done(work, tt_buf_view(&now));
     }
 }
 
-static void has_health(struct aws_work *work, const struct aws_answer *answer)
+static void on_health(struct aws_work *work, const struct aws_response *response)
 {
-    read_health(work, answer->root);
+    read_health(work, response->root);
     if (targets_of(work)->is_write) {
-        next_order(work);
+        next_command(work);
     } else {
         compare(work);
     }
 }
 
-static void has_tags(struct aws_work *work, const struct aws_answer *answer)
+static void on_tags(struct aws_work *work, const struct aws_response *response)
 {
-    read_tags(work, answer->root);
+    read_tags(work, response->root);
     aws_query(work, "elasticloadbalancing", "DescribeTargetHealth");
     aws_put(work, group_of(work), "TargetGroupArn");
-    aws_send(work, "", has_health);
+    aws_send(work, "", on_health);
 }
 
-static void look(struct aws_work *work)
+static void describe_tags(struct aws_work *work)
 {
     aws_query(work, "elasticloadbalancing", "DescribeTags");
     aws_put(work, group_of(work), "ResourceArns.member.1");
-    aws_send(work, "", has_tags);
+    aws_send(work, "", on_tags);
 }
 
 void aws_targets(struct aws_work *work)
@@ -384,5 +384,5 @@ void aws_targets(struct aws_work *work)
     *targets = (struct targets){
         .is_write = tt_str_starts(tt_json_get_str(aws_call(work)->request, "do"), TT_STR("write"))};
     *aws_state(work) = targets;
-    look(work);
+    describe_tags(work);
 }

@@ -22,7 +22,7 @@ static int parse(const char *advertise, struct agent_options *ret)
     return r;
 }
 
-static void an_address_is_held_whole_or_refused(void **state)
+static void overlong_or_empty_address_is_rejected(void **state)
 {
     struct agent_options options;
     char address[ADDRESS_MAX + 2];
@@ -39,7 +39,7 @@ static void an_address_is_held_whole_or_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_address_is_held_whole_or_refused),
+        cmocka_unit_test(overlong_or_empty_address_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

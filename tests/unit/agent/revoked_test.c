@@ -5,7 +5,7 @@
 
 #define STORE    "0a1b2c3d-0001-4001-5e6f7a8b-0003-4003"
 #define RESTORED "0a1b2c3d-0002-4002-5e6f7a8b-0003-4003"
-#define ANEW     "0a1b2c3d-0001-4001-5e6f7a8b-0004-4004"
+#define RECREATED     "0a1b2c3d-0001-4001-5e6f7a8b-0004-4004"
 
 struct world {
     struct fixture fixture;
@@ -45,7 +45,7 @@ static int world_down(void **state)
 
 /* Reports whether a newly started agent accepts a certificate that the store `store_id` issued to
  * s1 at `revision`. */
-static bool talks_to(const struct world *world, const char *store_id, uint64_t revision)
+static bool accepts_server(const struct world *world, const char *store_id, uint64_t revision)
 {
     struct revoked revoked;
     struct tt_peer_identity s1 = {
@@ -55,32 +55,32 @@ static bool talks_to(const struct world *world, const char *store_id, uint64_t r
     return !tt_tls_context_is_revoked(world->client_tls, &s1);
 }
 
-static void a_restored_cluster_is_talked_to(void **state)
+static void restored_cluster_is_accepted(void **state)
 {
     const struct world *world = *state;
-    assert_true(talks_to(world, RESTORED, 1000000000060));
-    assert_true(talks_to(world, STORE, 50));
-    assert_false(talks_to(world, STORE, 49));
-    assert_false(talks_to(world, RESTORED, 49)); /* issued before the restore, by an ancestor store */
+    assert_true(accepts_server(world, RESTORED, 1000000000060));
+    assert_true(accepts_server(world, STORE, 50));
+    assert_false(accepts_server(world, STORE, 49));
+    assert_false(accepts_server(world, RESTORED, 49)); /* issued before the restore, by an ancestor store */
 }
 
-static void who_joins_a_cluster_that_was_made_anew_forgets_the_former_one(void **state)
+static void joining_recreated_cluster_discards_old_list(void **state)
 {
     const struct world *world = *state;
-    assert_false(talks_to(world, ANEW, 7));
+    assert_false(accepts_server(world, RECREATED, 7));
     revoked_joined(world->fixture.dir, STORE); /* same cluster: the list stays valid */
-    assert_false(talks_to(world, STORE, 49));
-    revoked_joined(world->fixture.dir, ANEW);
+    assert_false(accepts_server(world, STORE, 49));
+    revoked_joined(world->fixture.dir, RECREATED);
     tt_tls_context_revoke(world->client_tls, "", NULL, 0); /* simulates a process restart */
-    assert_true(talks_to(world, ANEW, 7));
+    assert_true(accepts_server(world, RECREATED, 7));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_restored_cluster_is_talked_to, world_up, world_down),
+        cmocka_unit_test_setup_teardown(restored_cluster_is_accepted, world_up, world_down),
         cmocka_unit_test_setup_teardown(
-            who_joins_a_cluster_that_was_made_anew_forgets_the_former_one, world_up, world_down),
+            joining_recreated_cluster_discards_old_list, world_up, world_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,13 +24,13 @@
 static const char log_text[] =
     T1 "stdout F one\n" T1 "stderr P tw\n" T1 "stderr F o\n" T2 "stdout F three\n" T2 "stdout F\n";
 
-static void run_filter(struct log_filter filter, const char *text, const char *wanted)
+static void run_filter(struct log_filter filter, const char *text, const char *expected)
 {
     struct tt_buf out;
     struct tt_str input = tt_str_c(text);
     tt_buf_init(&out, 1 << 16);
     log_filter_run(&filter, &input, 1 << 16, &out);
-    assert_true(tt_str_eq_c(tt_buf_view(&out), wanted));
+    assert_true(tt_str_eq_c(tt_buf_view(&out), expected));
     tt_buf_fini(&out);
 }
 
@@ -41,7 +41,7 @@ static void partial_records_are_joined(void **state)
                T1 "stdout F one\n" T1 "stderr P tw\n" T1 "stderr F o\n", "one\ntwo\n");
 }
 
-static void timestamps_stand_before_whole_lines_only(void **state)
+static void timestamps_prefix_only_complete_lines(void **state)
 {
     (void)state;
     run_filter((struct log_filter){.bytes_max = UINT64_MAX, .timestamps = true},
@@ -55,14 +55,14 @@ static void old_lines_are_dropped(void **state)
                T1 "stdout P a\n" T1 "stdout F b\n" T2 "stdout F c\n", "c\n");
 }
 
-static void a_limit_cuts_in_the_middle(void **state)
+static void byte_limit_truncates_mid_line(void **state)
 {
     (void)state;
     run_filter((struct log_filter){.bytes_max = 5}, T1 "stdout F one\n" T1 "stdout F two\n",
                "one\nt");
 }
 
-static void an_unfinished_record_waits(void **state)
+static void incomplete_record_is_not_consumed(void **state)
 {
     (void)state;
     struct log_filter filter = {.bytes_max = UINT64_MAX};
@@ -74,7 +74,7 @@ static void an_unfinished_record_waits(void **state)
     tt_buf_fini(&out);
 }
 
-static void strange_records_are_passed_on(void **state)
+static void malformed_records_pass_through(void **state)
 {
     (void)state;
     run_filter((struct log_filter){.bytes_max = UINT64_MAX}, "what is this\n\n",
@@ -108,40 +108,40 @@ static void tails_count_whole_lines(void **state)
 static void paths_cannot_leave_their_volume(void **state)
 {
     (void)state;
-    assert_true(project_path_valid("a"));
-    assert_true(project_path_valid("a/b.c"));
+    assert_true(atomic_writer_path_valid("a"));
+    assert_true(atomic_writer_path_valid("a/b.c"));
     static const char *const bad[] = {"", "/a", "../a", "a/../b", "a//b", "./a", "a/", "..data"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        assert_false(project_path_valid(bad[i]));
+        assert_false(atomic_writer_path_valid(bad[i]));
     }
 }
 
-static void volumes_change_as_a_whole(void **state)
+static void volume_updates_are_atomic(void **state)
 {
     (void)state;
     char directory[] = "/tmp/tutti-volume-XXXXXX";
     char path[128];
     struct tt_buf text;
     assert_non_null(mkdtemp(directory));
-    const struct project_file first[] = {{"a", TT_STR("1"), 0644, 0},
+    const struct atomic_writer_file first[] = {{"a", TT_STR("1"), 0644, 0},
                                          {"d/b", TT_STR("2"), 0600, 0}};
-    assert_false(project_is_there(directory));
-    assert_int_equal(project_commit(directory, first, 2, NULL), TT_OK);
-    assert_true(project_is_there(directory));
-    assert_int_equal(project_commit(directory, first, 2, NULL), TT_OK);
+    assert_false(atomic_writer_has_content(directory));
+    assert_int_equal(atomic_writer_commit(directory, first, 2, NULL), TT_OK);
+    assert_true(atomic_writer_has_content(directory));
+    assert_int_equal(atomic_writer_commit(directory, first, 2, NULL), TT_OK);
     (void)snprintf(path, sizeof path, "%s/d/b", directory);
     assert_int_equal(tt_file_read(path, 100, &text, NULL), TT_OK);
     assert_true(tt_str_eq_c(tt_buf_view(&text), "2"));
     tt_buf_fini(&text);
-    const struct project_file second[] = {{"a", TT_STR("3"), 0644, 0}};
-    assert_int_equal(project_commit(directory, second, 1, NULL), TT_OK);
+    const struct atomic_writer_file second[] = {{"a", TT_STR("3"), 0644, 0}};
+    assert_int_equal(atomic_writer_commit(directory, second, 1, NULL), TT_OK);
     assert_false(tt_path_exists(path));
     (void)snprintf(path, sizeof path, "%s/a", directory);
     assert_int_equal(tt_file_read(path, 100, &text, NULL), TT_OK);
     assert_true(tt_str_eq_c(tt_buf_view(&text), "3"));
     tt_buf_fini(&text);
-    const struct project_file bad[] = {{"../x", TT_STR("3"), 0644, 0}};
-    assert_int_equal(project_commit(directory, bad, 1, NULL), TT_EBADREQUEST);
+    const struct atomic_writer_file bad[] = {{"../x", TT_STR("3"), 0644, 0}};
+    assert_int_equal(atomic_writer_commit(directory, bad, 1, NULL), TT_EBADREQUEST);
     assert_int_equal(tt_dir_remove_tree(directory, NULL), TT_OK);
 }
 
@@ -172,7 +172,7 @@ static struct pod *pod_at(const char *ports)
 #define PORT(protocol, address)                                                                    \
     "{\"hostPort\":53,\"protocol\":\"" protocol "\",\"hostIP\":\"" address "\"}"
 
-static void a_port_of_the_node_is_for_one_pod(void **state)
+static void host_port_conflicts_are_detected(void **state)
 {
     (void)state;
     static const struct {
@@ -190,15 +190,15 @@ static void a_port_of_the_node_is_for_one_pod(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct pod *a = pod_at(cases[i].a);
         struct pod *b = pod_at(cases[i].b);
-        assert_int_equal(pod_ports_clash(a, b), cases[i].clash);
-        assert_int_equal(pod_ports_clash(b, a), cases[i].clash);
+        assert_int_equal(pod_ports_conflict(a, b), cases[i].clash);
+        assert_int_equal(pod_ports_conflict(b, a), cases[i].clash);
         pod_unref(a);
         pod_unref(b);
     }
 }
 
 /* The first init container has succeeded; the second has not started. */
-static void a_status_says_which_containers_it_waits_for(void **state)
+static void status_lists_pending_containers(void **state)
 {
     (void)state;
     static const char json[] =
@@ -219,7 +219,7 @@ static void a_status_says_which_containers_it_waits_for(void **state)
     tt_buf_init(&text, 1 << 16);
     assert_int_equal(pod_new(TT_STR(json), &pod, NULL), TT_OK);
     const struct status_input input = {.pod = pod,
-                                       .seen = {.containers = &ended, .container_count = 1},
+                                       .observed = {.containers = &ended, .container_count = 1},
                                        .containers = containers,
                                        .host_ip = "10.0.0.1"};
     status_write(&input, &text);
@@ -231,7 +231,7 @@ static void a_status_says_which_containers_it_waits_for(void **state)
     pod_unref(pod);
 }
 
-static void a_runtime_cannot_make_us_allocate_without_end(void **state)
+static void runtime_response_allocation_is_bounded(void **state)
 {
     (void)state;
     /* Decodes 4,000 empty sandboxes (8,000 bytes) into an arena that is too small. */
@@ -252,18 +252,18 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(partial_records_are_joined),
-        cmocka_unit_test(timestamps_stand_before_whole_lines_only),
+        cmocka_unit_test(timestamps_prefix_only_complete_lines),
         cmocka_unit_test(old_lines_are_dropped),
-        cmocka_unit_test(a_limit_cuts_in_the_middle),
-        cmocka_unit_test(an_unfinished_record_waits),
-        cmocka_unit_test(strange_records_are_passed_on),
+        cmocka_unit_test(byte_limit_truncates_mid_line),
+        cmocka_unit_test(incomplete_record_is_not_consumed),
+        cmocka_unit_test(malformed_records_pass_through),
         cmocka_unit_test(tails_count_whole_lines),
         cmocka_unit_test(paths_cannot_leave_their_volume),
-        cmocka_unit_test(volumes_change_as_a_whole),
+        cmocka_unit_test(volume_updates_are_atomic),
         cmocka_unit_test(status_lines_are_read_strictly),
-        cmocka_unit_test(a_port_of_the_node_is_for_one_pod),
-        cmocka_unit_test(a_status_says_which_containers_it_waits_for),
-        cmocka_unit_test(a_runtime_cannot_make_us_allocate_without_end),
+        cmocka_unit_test(host_port_conflicts_are_detected),
+        cmocka_unit_test(status_lists_pending_containers),
+        cmocka_unit_test(runtime_response_allocation_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

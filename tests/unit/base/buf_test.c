@@ -85,7 +85,7 @@ static void consume_drops_the_front_and_take_empties(void **state)
     assert_null(buf.ptr);
 }
 
-static void reserve_gives_room_for_direct_writes(void **state)
+static void reserve_allows_direct_writes(void **state)
 {
     (void)state; /* no fixture */
     TT_AUTO_BUF struct tt_buf buf;
@@ -110,7 +110,7 @@ static void shared_bytes_live_until_the_last_reference(void **state)
     tt_bytes_unref(NULL);
 }
 
-static void a_slice_outlives_the_run_it_is_of(void **state)
+static void slice_outlives_its_parent(void **state)
 {
     (void)state; /* no fixture */
     struct tt_bytes *whole = tt_bytes_new("0123456789", 10);
@@ -124,7 +124,7 @@ static void a_slice_outlives_the_run_it_is_of(void **state)
     tt_bytes_unref(inner);
 }
 
-static void a_slice_may_be_empty_or_all_of_it(void **state)
+static void slice_may_be_empty_or_complete(void **state)
 {
     (void)state; /* no fixture */
     struct tt_bytes *whole = tt_bytes_new("abc", 3);
@@ -161,10 +161,10 @@ int main(void)
         cmocka_unit_test(printing_grows_an_empty_and_a_full_buffer),
         cmocka_unit_test(numbers_print_in_full),
         cmocka_unit_test(consume_drops_the_front_and_take_empties),
-        cmocka_unit_test(reserve_gives_room_for_direct_writes),
+        cmocka_unit_test(reserve_allows_direct_writes),
         cmocka_unit_test(shared_bytes_live_until_the_last_reference),
-        cmocka_unit_test(a_slice_outlives_the_run_it_is_of),
-        cmocka_unit_test(a_slice_may_be_empty_or_all_of_it),
+        cmocka_unit_test(slice_outlives_its_parent),
+        cmocka_unit_test(slice_may_be_empty_or_complete),
         cmocka_unit_test(joined_bytes_are_a_copy_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

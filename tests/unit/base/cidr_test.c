@@ -25,7 +25,7 @@ static void addresses_are_read_strictly(void **state)
     assert_string_equal(text, "10.244.0.255");
 }
 
-static void ranges_begin_where_they_say(void **state)
+static void ranges_are_parsed_strictly(void **state)
 {
     static const char *const wrong[] = {"10.0.0.0", "10.0.0.0/",  "10.0.0.1/24",
                                         "/8",       "1.2.3.4/33", "10.0.0.0/08"};
@@ -62,7 +62,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(addresses_are_read_strictly),
-        cmocka_unit_test(ranges_begin_where_they_say),
+        cmocka_unit_test(ranges_are_parsed_strictly),
         cmocka_unit_test(ranges_overlap_when_they_share_an_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ static void every_day_round_trips_for_centuries(void **state)
     }
 }
 
-static void times_before_1970_are_read_as_they_are_written(void **state)
+static void times_before_1970_round_trip(void **state)
 {
     (void)state; /* no fixture */
     static const char *const texts[] = {"0001-01-01T00:00:02.000Z", "1600-02-29T23:59:59.999Z",
@@ -61,7 +61,7 @@ static void offsets_and_fractions_are_understood(void **state)
     assert_true(ms == UINT64_C(1767323045123));
 }
 
-static void junk_is_refused_and_leaves_the_output(void **state)
+static void invalid_time_is_rejected_and_output_unchanged(void **state)
 {
     (void)state; /* no fixture */
     const char *const bad[] = {"",
@@ -99,9 +99,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_instants_format_as_known),
         cmocka_unit_test(every_day_round_trips_for_centuries),
-        cmocka_unit_test(times_before_1970_are_read_as_they_are_written),
+        cmocka_unit_test(times_before_1970_round_trip),
         cmocka_unit_test(offsets_and_fractions_are_understood),
-        cmocka_unit_test(junk_is_refused_and_leaves_the_output),
+        cmocka_unit_test(invalid_time_is_rejected_and_output_unchanged),
         cmocka_unit_test(the_monotonic_clock_does_not_go_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

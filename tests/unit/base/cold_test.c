@@ -19,13 +19,13 @@
 enum { VALUES = 6000, VALUE_SIZE_MAX = 4000, THREADS = 4 };
 
 /* Free bytes that the fake fstatvfs reports. Set it before storing any value. */
-static uint64_t disk_room;
+static uint64_t disk_free;
 
 /* Overrides the C library's fstatvfs. */
 int fstatvfs(int fd, struct statvfs *ret)
 {
     (void)fd;
-    *ret = (struct statvfs){.f_frsize = 1, .f_bavail = disk_room};
+    *ret = (struct statvfs){.f_frsize = 1, .f_bavail = disk_free};
     return 0;
 }
 
@@ -50,7 +50,7 @@ static void open_cold(struct fixture *f, uint64_t disk_spare)
     (void)snprintf(f->dir, sizeof f->dir, "/tmp/tutti-cold-XXXXXX");
     assert_non_null(mkdtemp(f->dir));
     f->pool = tt_pool_new(1, 0, 64);
-    const struct tt_cold_config config = {.dir = f->dir, .pool = f->pool, .disk_spare = disk_spare};
+    const struct tt_cold_config config = {.dir = f->dir, .pool = f->pool, .disk_reserve = disk_spare};
     f->cold = tt_cold_new(&config);
 }
 
@@ -58,7 +58,7 @@ static int setup(void **state)
 {
     struct fixture *f = TT_NEW(struct fixture);
     tt_rng_seed(&f->rng, test_seed("cold"));
-    disk_room = UINT64_C(1) << 40;
+    disk_free = UINT64_C(1) << 40;
     assert_int_equal(sem_init(&f->reached, 0, 0), 0);
     *state = f;
     return 0;
@@ -82,7 +82,7 @@ static void reach(struct tt_work *work)
 }
 
 /* Waits until the pool has finished all work submitted so far. */
-static void let_settle(struct fixture *f)
+static void drain_pool(struct fixture *f)
 {
     f->mark = (struct tt_work){.work = reach};
     assert_int_equal(tt_pool_submit(f->pool, &f->mark), TT_OK);
@@ -107,13 +107,13 @@ static uint64_t put_all(struct fixture *f)
     return size;
 }
 
-static bool is_right(const struct value *value)
+static bool is_intact(const struct value *value)
 {
-    bool right = true;
+    bool intact = true;
     for (size_t i = 0; i < value->size; i++) {
-        right = right && value->bytes[i] == value->letter;
+        intact = intact && value->bytes[i] == value->letter;
     }
-    return right;
+    return intact;
 }
 
 static void drop(struct value *value)
@@ -124,17 +124,17 @@ static void drop(struct value *value)
     }
 }
 
-static void what_was_put_can_be_read_wherever_it_lies(void **state)
+static void values_are_readable_in_memory_and_on_disk(void **state)
 {
     struct fixture *f = *state;
     open_cold(f, 0);
     uint64_t size = put_all(f);
     for (int round = 0; round < 3; round++) { /* in flight, from disk, and again */
         for (size_t i = 0; i < VALUES; i++) {
-            assert_true(is_right(&f->values[i]));
+            assert_true(is_intact(&f->values[i]));
         }
         tt_cold_trim(f->cold);
-        let_settle(f);
+        drain_pool(f);
     }
     assert_true(tt_cold_size(f->cold) > size - (1 << 20)); /* all but the newest */
     for (size_t i = 0; i < VALUES; i++) {
@@ -142,7 +142,7 @@ static void what_was_put_can_be_read_wherever_it_lies(void **state)
     }
 }
 
-static void room_comes_back_in_any_order(void **state)
+static void space_is_reclaimed_in_any_order(void **state)
 {
     struct fixture *f = *state;
     open_cold(f, 0);
@@ -155,27 +155,27 @@ static void room_comes_back_in_any_order(void **state)
             f->values[other] = swapped;
         }
         for (size_t i = 0; i < VALUES; i++) {
-            assert_true(is_right(&f->values[i]));
+            assert_true(is_intact(&f->values[i]));
             drop(&f->values[i]);
         }
-        let_settle(f);
+        drain_pool(f);
         assert_int_equal(tt_cold_size(f->cold), 0);
     }
 }
 
-static void a_full_disk_takes_nothing_and_loses_nothing(void **state)
+static void full_disk_rejects_puts_without_data_loss(void **state)
 {
     struct fixture *f = *state;
     struct value *first = &f->values[0];
     open_cold(f, UINT64_MAX);
     (void)put_all(f);
-    let_settle(f); /* writing the first full extent failed */
+    drain_pool(f); /* writing the first full extent failed */
     assert_int_equal(tt_cold_size(f->cold), 0);
     struct tt_cold_extent *extent;
     assert_null(tt_cold_put(f->cold, TT_STR("more"), &extent));
     assert_non_null(first->bytes);
     for (size_t i = 0; i < VALUES; i++) {
-        assert_true(f->values[i].bytes == NULL || is_right(&f->values[i]));
+        assert_true(f->values[i].bytes == NULL || is_intact(&f->values[i]));
         drop(&f->values[i]);
     }
     /* With no write pending, the disk is retried after a second. */
@@ -186,30 +186,30 @@ static void a_full_disk_takes_nothing_and_loses_nothing(void **state)
 }
 
 /* The next snapshot needs the same amount of space again. */
-static void the_file_takes_no_more_than_it_leaves(void **state)
+static void file_size_is_limited_by_free_space(void **state)
 {
     struct fixture *f = *state;
     open_cold(f, 1 << 20);
-    disk_room = 5 << 20;
+    disk_free = 5 << 20;
     (void)put_all(f);
-    let_settle(f);
+    drain_pool(f);
     assert_in_range(tt_cold_size(f->cold), 1, 4 << 20);
     for (size_t i = 0; i < VALUES; i++) {
-        assert_true(f->values[i].bytes == NULL || is_right(&f->values[i]));
+        assert_true(f->values[i].bytes == NULL || is_intact(&f->values[i]));
         drop(&f->values[i]);
     }
 }
 
-static void what_is_in_use_outlives_its_owner(void **state)
+static void referenced_values_outlive_their_owner(void **state)
 {
     struct fixture *f = *state;
     open_cold(f, 0);
     (void)put_all(f);
-    let_settle(f);
+    drain_pool(f);
     tt_pool_free(TT_TAKE(f->pool));
     tt_cold_free(TT_TAKE(f->cold));
     for (size_t i = 0; i < VALUES; i++) {
-        assert_true(is_right(&f->values[i]));
+        assert_true(is_intact(&f->values[i]));
         drop(&f->values[i]);
     }
 }
@@ -217,15 +217,15 @@ static void what_is_in_use_outlives_its_owner(void **state)
 struct dropper {
     struct value *values;
     size_t first; /* handles every THREADS-th value from here */
-    bool right;   /* all values read were intact */
+    bool intact;   /* all values read were intact */
 };
 
 static void *drop_some(void *arg)
 {
     struct dropper *dropper = arg;
-    dropper->right = true;
+    dropper->intact = true;
     for (size_t i = dropper->first; i < VALUES; i += THREADS) {
-        dropper->right = dropper->right && is_right(&dropper->values[i]);
+        dropper->intact = dropper->intact && is_intact(&dropper->values[i]);
         drop(&dropper->values[i]);
     }
     return NULL;
@@ -245,21 +245,21 @@ static void any_thread_reads_and_drops(void **state)
     }
     for (size_t i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_join(threads[i], NULL), 0);
-        assert_true(droppers[i].right);
+        assert_true(droppers[i].intact);
     }
-    let_settle(f);
+    drain_pool(f);
     assert_int_equal(tt_cold_size(f->cold), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_was_put_can_be_read_wherever_it_lies, setup, teardown),
-        cmocka_unit_test_setup_teardown(room_comes_back_in_any_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_full_disk_takes_nothing_and_loses_nothing, setup,
+        cmocka_unit_test_setup_teardown(values_are_readable_in_memory_and_on_disk, setup, teardown),
+        cmocka_unit_test_setup_teardown(space_is_reclaimed_in_any_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(full_disk_rejects_puts_without_data_loss, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(the_file_takes_no_more_than_it_leaves, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_in_use_outlives_its_owner, setup, teardown),
+        cmocka_unit_test_setup_teardown(file_size_is_limited_by_free_space, setup, teardown),
+        cmocka_unit_test_setup_teardown(referenced_values_outlive_their_owner, setup, teardown),
         cmocka_unit_test_setup_teardown(any_thread_reads_and_drops, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,7 +34,7 @@ static void fill(uint8_t *bytes, size_t size, uint64_t seed)
     tt_rng_fill(&rng, bytes, size);
 }
 
-static void both_ways_agree_at_every_length(void **state)
+static void implementations_agree_at_every_length(void **state)
 {
     (void)state; /* no fixture */
     static uint8_t bytes[BLOCK];
@@ -48,7 +48,7 @@ static void both_ways_agree_at_every_length(void **state)
     }
 }
 
-static void both_ways_agree_at_every_alignment(void **state)
+static void implementations_agree_at_every_alignment(void **state)
 {
     (void)state; /* no fixture */
     static const size_t sizes[] = {7, 100, 503, 504, 505, 508, 1024, 3071, 3072, 3080, 3576, BLOCK};
@@ -62,7 +62,7 @@ static void both_ways_agree_at_every_alignment(void **state)
     }
 }
 
-static void a_sum_in_pieces_is_the_sum_of_the_whole(void **state)
+static void chained_checksum_equals_single_pass(void **state)
 {
     (void)state; /* no fixture */
     static uint8_t bytes[BLOCK];
@@ -87,9 +87,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rfc_vectors_agree),
-        cmocka_unit_test(both_ways_agree_at_every_length),
-        cmocka_unit_test(both_ways_agree_at_every_alignment),
-        cmocka_unit_test(a_sum_in_pieces_is_the_sum_of_the_whole),
+        cmocka_unit_test(implementations_agree_at_every_length),
+        cmocka_unit_test(implementations_agree_at_every_alignment),
+        cmocka_unit_test(chained_checksum_equals_single_pass),
         cmocka_unit_test(many_blocks_agree),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

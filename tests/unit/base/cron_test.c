@@ -41,7 +41,7 @@ static void the_next_and_the_last_time_are_found(void **state)
     }
 }
 
-static void what_is_no_schedule_is_refused(void **state)
+static void invalid_schedules_are_rejected(void **state)
 {
     static const char *const texts[] = {
         "",           "* * * *",     "* * * * * *", "60 * * * *", "* 24 * * *", "* * 0 * *",
@@ -59,7 +59,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_next_and_the_last_time_are_found),
-        cmocka_unit_test(what_is_no_schedule_is_refused),
+        cmocka_unit_test(invalid_schedules_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,7 +39,7 @@ static void a_null_error_still_gives_the_code(void **state)
     assert_int_equal(TT_FAIL_ERRNO(NULL, ENOSPC, "write"), TT_ENOSPACE);
 }
 
-static void a_long_message_is_cut(void **state)
+static void long_message_is_truncated(void **state)
 {
     (void)state; /* no fixture */
     struct tt_err err;
@@ -91,7 +91,7 @@ static void errno_values_become_codes_with_their_text(void **state)
     assert_int_equal(TT_FAIL_ERRNO(&err, EIO, "read"), TT_EIO);
 }
 
-static void the_table_answers_for_every_column(void **state)
+static void error_table_has_every_column(void **state)
 {
     (void)state; /* no fixture */
     assert_string_equal(tt_err_name(TT_EEXPIRED), "TT_EEXPIRED");
@@ -110,12 +110,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_print_outermost_first_and_the_roots_code_stays),
         cmocka_unit_test(a_null_error_still_gives_the_code),
-        cmocka_unit_test(a_long_message_is_cut),
+        cmocka_unit_test(long_message_is_truncated),
         cmocka_unit_test(format_terminates_in_a_short_buffer),
         cmocka_unit_test(frames_beyond_the_maximum_are_dropped_the_cause_stays),
         cmocka_unit_test(wrapping_a_bare_code_records_it),
         cmocka_unit_test(errno_values_become_codes_with_their_text),
-        cmocka_unit_test(the_table_answers_for_every_column),
+        cmocka_unit_test(error_table_has_every_column),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

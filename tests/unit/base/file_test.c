@@ -18,7 +18,7 @@
 enum { PATH_SIZE = 512 };
 
 /* Creates a temporary directory. The test removes it with drop_dir. */
-static void make_dir(char dir[PATH_SIZE])
+static void create_temp_dir(char dir[PATH_SIZE])
 {
     const char *base = getenv("TMPDIR");
     int len = snprintf(dir, PATH_SIZE, "%s/tutti-file-XXXXXX", base ? base : "/tmp");
@@ -50,14 +50,14 @@ static size_t entry_count(const char *path)
     return count - 2; /* "." and ".." */
 }
 
-static void a_replaced_file_reads_back_and_leaves_nothing_beside_it(void **state)
+static void atomic_replace_leaves_no_temporary_file(void **state)
 {
     (void)state; /* no fixture */
     char dir[PATH_SIZE];
     char path[PATH_SIZE];
     struct stat info;
     struct tt_buf buf;
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(path, dir, "f");
     assert_int_equal(tt_file_write_atomic(path, TT_STR("old"), 0644, NULL), TT_OK);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("new bytes"), 0600, NULL), TT_OK);
@@ -70,7 +70,7 @@ static void a_replaced_file_reads_back_and_leaves_nothing_beside_it(void **state
     drop_dir(dir);
 }
 
-static void reading_refuses_too_much_and_what_is_not_there(void **state)
+static void read_rejects_oversized_and_missing_files(void **state)
 {
     (void)state; /* no fixture */
     char dir[PATH_SIZE];
@@ -78,7 +78,7 @@ static void reading_refuses_too_much_and_what_is_not_there(void **state)
     struct tt_buf buf;
     struct tt_err err;
     tt_err_init(&err);
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(path, dir, "f");
     assert_int_equal(tt_file_read(path, 100, &buf, &err), TT_ENOTFOUND);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("12345"), 0600, NULL), TT_OK);
@@ -94,30 +94,30 @@ static void a_failed_replacement_keeps_the_old_file(void **state)
     (void)state; /* no fixture */
     char dir[PATH_SIZE];
     char path[PATH_SIZE];
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(path, dir, "sub/f");
     assert_int_equal(tt_file_write_atomic(path, TT_STR("x"), 0600, NULL), TT_ENOTFOUND);
     path_in(path, dir, "sub");
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
     /* A directory cannot be replaced by a file: the rename fails after the write. */
     assert_true(tt_file_write_atomic(path, TT_STR("x"), 0600, NULL) < 0);
     assert_int_equal(entry_count(dir), 1);
     drop_dir(dir);
 }
 
-static void directories_are_made_with_parents_and_may_exist(void **state)
+static void directories_are_created_with_parents(void **state)
 {
     (void)state; /* no fixture */
     char dir[PATH_SIZE];
     char path[PATH_SIZE];
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(path, dir, "a/b/c");
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
     assert_true(tt_path_exists(path));
     path_in(path, dir, "file");
     assert_int_equal(tt_file_write_atomic(path, TT_STR("x"), 0600, NULL), TT_OK);
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_EEXISTS);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_EEXISTS);
     drop_dir(dir);
 }
 
@@ -127,11 +127,11 @@ static void removing_a_tree_does_not_follow_links(void **state)
     char dir[PATH_SIZE];
     char kept[PATH_SIZE];
     char link_path[PATH_SIZE];
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(kept, dir, "kept/inner");
-    assert_int_equal(tt_dir_make(kept, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(kept, 0700, NULL), TT_OK);
     path_in(link_path, dir, "tree/deep");
-    assert_int_equal(tt_dir_make(link_path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(link_path, 0700, NULL), TT_OK);
     path_in(link_path, dir, "tree/deep/link");
     assert_int_equal(symlink(kept, link_path), 0);
     path_in(link_path, dir, "tree");
@@ -153,7 +153,7 @@ enum { AFTER_COUNT = 16 };
 
 /* Creates path/d/d/... with `levels` levels. Each has a sibling directory, a symlink, and files
  * created before and after the next level. */
-static void make_deep(const char *path, unsigned levels, const char *link_target)
+static void create_deep_tree(const char *path, unsigned levels, const char *link_target)
 {
     assert_int_equal(mkdir(path, 0700), 0);
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -177,7 +177,7 @@ static void make_deep(const char *path, unsigned levels, const char *link_target
 }
 
 /* Lowers RLIMIT_NOFILE so that `count` descriptors remain. Returns the previous limit. */
-static struct rlimit leave_descriptors(unsigned count)
+static struct rlimit limit_descriptors(unsigned count)
 {
     struct rlimit before;
     int lowest = dup(STDOUT_FILENO);
@@ -195,13 +195,13 @@ static void a_tree_of_any_depth_is_removed_with_few_descriptors(void **state)
     char dir[PATH_SIZE];
     char kept[PATH_SIZE];
     char path[PATH_SIZE];
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(kept, dir, "kept/inner");
-    assert_int_equal(tt_dir_make(kept, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(kept, 0700, NULL), TT_OK);
     path_in(path, dir, "tree");
-    make_deep(path, 300, kept);
+    create_deep_tree(path, 300, kept);
     path_in(kept, dir, "kept");
-    struct rlimit before = leave_descriptors(48);
+    struct rlimit before = limit_descriptors(48);
     int r = tt_dir_remove_tree(path, NULL);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_int_equal(r, TT_OK);
@@ -218,10 +218,10 @@ static void a_removal_that_fails_removes_the_rest_and_can_be_repeated(void **sta
     char sub[PATH_SIZE];
     struct tt_err err;
     tt_err_init(&err);
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(path, dir, "tree");
-    make_deep(path, 20, dir);
-    struct rlimit before = leave_descriptors(8); /* too few to open all levels */
+    create_deep_tree(path, 20, dir);
+    struct rlimit before = limit_descriptors(8); /* too few to open all levels */
     int r = tt_dir_remove_tree(path, &err);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_true(r < 0);
@@ -243,29 +243,29 @@ static void needs_mounts(void)
     }
 }
 
-static void what_is_mounted_in_a_tree_is_left_alone(void **state)
+static void tree_removal_does_not_cross_mounts(void **state)
 {
     (void)state; /* no fixture */
     char dir[PATH_SIZE];
     char kept[PATH_SIZE];
-    char place[PATH_SIZE];
+    char mount_point[PATH_SIZE];
     char path[PATH_SIZE];
     struct tt_err err;
     tt_err_init(&err);
     needs_mounts();
-    make_dir(dir);
+    create_temp_dir(dir);
     path_in(kept, dir, "kept/inner");
-    assert_int_equal(tt_dir_make(kept, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(kept, 0700, NULL), TT_OK);
     path_in(kept, dir, "kept");
-    path_in(place, dir, "tree/deep/place");
-    assert_int_equal(tt_dir_make(place, 0700, NULL), TT_OK);
+    path_in(mount_point, dir, "tree/deep/place");
+    assert_int_equal(tt_dir_create(mount_point, 0700, NULL), TT_OK);
     path_in(path, dir, "tree");
-    assert_int_equal(mount(kept, place, NULL, MS_BIND, NULL), 0); /* on the same file system */
+    assert_int_equal(mount(kept, mount_point, NULL, MS_BIND, NULL), 0); /* on the same file system */
     assert_int_equal(tt_dir_remove_tree(path, &err), TT_EBUSY);
     assert_non_null(strstr(tt_err_cause(&err), "mounted on place"));
-    assert_int_equal(tt_dir_remove_tree(place, NULL), TT_EBUSY);
+    assert_int_equal(tt_dir_remove_tree(mount_point, NULL), TT_EBUSY);
     assert_int_equal(entry_count(kept), 1);
-    assert_int_equal(umount2(place, 0), 0);
+    assert_int_equal(umount2(mount_point, 0), 0);
     assert_int_equal(tt_dir_remove_tree(path, NULL), TT_OK);
     assert_int_equal(entry_count(kept), 1);
     drop_dir(dir);
@@ -274,14 +274,14 @@ static void what_is_mounted_in_a_tree_is_left_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_replaced_file_reads_back_and_leaves_nothing_beside_it),
-        cmocka_unit_test(reading_refuses_too_much_and_what_is_not_there),
+        cmocka_unit_test(atomic_replace_leaves_no_temporary_file),
+        cmocka_unit_test(read_rejects_oversized_and_missing_files),
         cmocka_unit_test(a_failed_replacement_keeps_the_old_file),
-        cmocka_unit_test(directories_are_made_with_parents_and_may_exist),
+        cmocka_unit_test(directories_are_created_with_parents),
         cmocka_unit_test(removing_a_tree_does_not_follow_links),
         cmocka_unit_test(a_tree_of_any_depth_is_removed_with_few_descriptors),
         cmocka_unit_test(a_removal_that_fails_removes_the_rest_and_can_be_repeated),
-        cmocka_unit_test(what_is_mounted_in_a_tree_is_left_alone),
+        cmocka_unit_test(tree_removal_does_not_cross_mounts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-static void an_address_that_others_can_dial_is_taken(void **state)
+static void dialable_address_is_accepted(void **state)
 {
     (void)state;
     const char *good[] = {
@@ -25,7 +25,7 @@ static void an_address_that_others_can_dial_is_taken(void **state)
     }
 }
 
-static void what_nobody_can_dial_is_refused_with_the_reason(void **state)
+static void undialable_address_is_rejected_with_reason(void **state)
 {
     (void)state;
     const struct {
@@ -68,8 +68,8 @@ static void what_nobody_can_dial_is_refused_with_the_reason(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_address_that_others_can_dial_is_taken),
-        cmocka_unit_test(what_nobody_can_dial_is_refused_with_the_reason),
+        cmocka_unit_test(dialable_address_is_accepted),
+        cmocka_unit_test(undialable_address_is_rejected_with_reason),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

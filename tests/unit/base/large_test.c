@@ -13,16 +13,16 @@
 
 enum { MIB = 1 << 20, THREADS = 4, ROUNDS = 2000, HELD = 8 };
 
-static void the_heap_serves_until_it_is_started(void **state)
+static void heap_is_used_until_allocator_starts(void **state)
 {
     (void)state; /* no fixture */
-    assert_null(tt_large_take(MIB));
+    assert_null(tt_large_alloc(MIB));
     TT_AUTO_FREE char *block = tt_xmalloc(MIB);
-    assert_false(tt_large_has(block));
+    assert_false(tt_large_owns(block));
     tt_large_start();
-    assert_false(tt_large_has(block));
+    assert_false(tt_large_owns(block));
     block = tt_xrealloc(block, 2 * MIB);
-    assert_true(tt_large_has(block));
+    assert_true(tt_large_owns(block));
 }
 
 static void small_blocks_stay_with_the_heap(void **state)
@@ -30,13 +30,13 @@ static void small_blocks_stay_with_the_heap(void **state)
     (void)state; /* no fixture */
     TT_AUTO_FREE char *small = tt_xmalloc(TT_LARGE_SIZE_MIN - 1);
     TT_AUTO_FREE char *large = tt_xmalloc(TT_LARGE_SIZE_MIN);
-    assert_false(tt_large_has(small));
-    assert_true(tt_large_has(large));
-    assert_null(tt_large_take(SIZE_MAX));
-    assert_null(tt_large_take((size_t)1 << 40));
+    assert_false(tt_large_owns(small));
+    assert_true(tt_large_owns(large));
+    assert_null(tt_large_alloc(SIZE_MAX));
+    assert_null(tt_large_alloc((size_t)1 << 40));
 }
 
-static void what_is_freed_is_taken_next(void **state)
+static void freed_space_is_reused_first(void **state)
 {
     (void)state; /* no fixture */
     char *first = tt_xmalloc(MIB);
@@ -48,7 +48,7 @@ static void what_is_freed_is_taken_next(void **state)
     assert_ptr_equal(fourth, first + MIB / 2);
 }
 
-static void zeroed_blocks_are_zero_wherever_they_lie(void **state)
+static void calloc_zeroes_reused_memory(void **state)
 {
     (void)state; /* no fixture */
     char *dirty = tt_xmalloc(MIB);
@@ -61,17 +61,17 @@ static void zeroed_blocks_are_zero_wherever_they_lie(void **state)
     }
 }
 
-static void aligned_blocks_come_from_it_up_to_a_page(void **state)
+static void alignment_up_to_a_page_is_supported(void **state)
 {
     (void)state; /* no fixture */
     TT_AUTO_FREE char *page = tt_xaligned(TT_LARGE_ALIGN, MIB);
     TT_AUTO_FREE char *more = tt_xaligned((size_t)2 * TT_LARGE_ALIGN, MIB);
-    assert_true(tt_large_has(page));
-    assert_false(tt_large_has(more));
+    assert_true(tt_large_owns(page));
+    assert_false(tt_large_owns(more));
     assert_int_equal((uintptr_t)more % (2 * TT_LARGE_ALIGN), 0);
 }
 
-static void a_block_grows_where_it_is_or_moves_with_its_bytes(void **state)
+static void realloc_grows_in_place_or_copies(void **state)
 {
     (void)state; /* no fixture */
     char *block = tt_xmalloc(TT_LARGE_SIZE_MIN);
@@ -88,7 +88,7 @@ static void a_block_grows_where_it_is_or_moves_with_its_bytes(void **state)
     assert_ptr_equal(tt_xrealloc(moved, 1), moved);
 }
 
-static void much_that_is_freed_goes_back_to_the_kernel(void **state)
+static void large_free_releases_pages_to_kernel(void **state)
 {
     (void)state; /* no fixture */
     char *block = tt_xmalloc(16 * MIB);
@@ -102,13 +102,13 @@ static void much_that_is_freed_goes_back_to_the_kernel(void **state)
     }
 }
 
-static void all_that_is_free_goes_back_when_told(void **state)
+static void explicit_release_frees_all_pages(void **state)
 {
     (void)state; /* no fixture */
     char *block = tt_xmalloc(MIB);
     memset(block, 'x', MIB);
     tt_free(block);
-    tt_large_give_back();
+    tt_large_trim();
     TT_AUTO_FREE char *again = tt_xmalloc(MIB);
     assert_ptr_equal(again, block);
     assert_int_equal(again[0], 0);
@@ -117,7 +117,7 @@ static void all_that_is_free_goes_back_when_told(void **state)
 
 /* Fills and frees a block, and returns how many of its bytes are still resident after `ticks`
  * ticks. */
-static size_t kept_of(size_t size, unsigned ticks)
+static size_t resident_after(size_t size, unsigned ticks)
 {
     size_t kept = 0;
     char *block = tt_xmalloc(size);
@@ -134,70 +134,70 @@ static size_t kept_of(size_t size, unsigned ticks)
     return kept;
 }
 
-static void a_program_keeps_more_only_while_it_is_busy(void **state)
+static void freed_pages_are_cached_only_while_busy(void **state)
 {
     (void)state; /* no fixture */
     tt_free(tt_xmalloc(64 * MIB));
-    assert_int_equal(kept_of(2 * MIB, 1), 2 * MIB);
-    assert_in_range(kept_of(2 * MIB, 2), 0, MIB / 8); /* nothing was freed between the ticks */
-    assert_in_range(kept_of(2 * MIB, 0), 0, MIB / 8);
+    assert_int_equal(resident_after(2 * MIB, 1), 2 * MIB);
+    assert_in_range(resident_after(2 * MIB, 2), 0, MIB / 8); /* nothing was freed between the ticks */
+    assert_in_range(resident_after(2 * MIB, 0), 0, MIB / 8);
 }
 
 /* Allocates and frees blocks that it marks with the thread's tag. Returns non-NULL if a tag was
  * overwritten. */
-static void *take_and_give(void *arg)
+static void *allocate_and_free(void *arg)
 {
-    const unsigned char sign = *(unsigned char *)arg;
+    const unsigned char tag = *(unsigned char *)arg;
     struct tt_rng rng;
     unsigned char *held[HELD] = {NULL};
-    size_t sizes[HELD] = {0}, spoilt = 0;
-    tt_rng_seed(&rng, sign);
+    size_t sizes[HELD] = {0}, corrupted = 0;
+    tt_rng_seed(&rng, tag);
     for (unsigned round = 0; round < ROUNDS; round++) {
         size_t i = tt_rng_below(&rng, HELD);
-        spoilt += held[i] && (held[i][0] != sign || held[i][sizes[i] - 1] != sign);
+        corrupted += held[i] && (held[i][0] != tag || held[i][sizes[i] - 1] != tag);
         tt_free(held[i]);
         sizes[i] = TT_LARGE_SIZE_MIN + tt_rng_below(&rng, 2 * MIB);
         held[i] = tt_xmalloc(sizes[i]);
-        held[i][0] = held[i][sizes[i] - 1] = sign;
+        held[i][0] = held[i][sizes[i] - 1] = tag;
         if (round % 64 == 0) {
-            tt_large_give_back();
+            tt_large_trim();
         }
         tt_large_tick();
     }
     for (size_t i = 0; i < HELD; i++) {
         tt_free(held[i]);
     }
-    return spoilt > 0 ? arg : NULL;
+    return corrupted > 0 ? arg : NULL;
 }
 
 static void threads_never_share_a_block(void **state)
 {
     (void)state; /* no fixture */
     pthread_t threads[THREADS];
-    unsigned char signs[THREADS];
+    unsigned char tags[THREADS];
     for (unsigned char i = 0; i < THREADS; i++) {
-        signs[i] = (unsigned char)(i + 1);
-        assert_int_equal(pthread_create(&threads[i], NULL, take_and_give, &signs[i]), 0);
+        tags[i] = (unsigned char)(i + 1);
+        assert_int_equal(pthread_create(&threads[i], NULL, allocate_and_free, &tags[i]), 0);
     }
     for (size_t i = 0; i < THREADS; i++) {
-        void *spoilt = NULL;
-        assert_int_equal(pthread_join(threads[i], &spoilt), 0);
-        assert_null(spoilt);
+        void *corrupted = NULL;
+        assert_int_equal(pthread_join(threads[i], &corrupted), 0);
+        assert_null(corrupted);
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_heap_serves_until_it_is_started),
+        cmocka_unit_test(heap_is_used_until_allocator_starts),
         cmocka_unit_test(small_blocks_stay_with_the_heap),
-        cmocka_unit_test(what_is_freed_is_taken_next),
-        cmocka_unit_test(zeroed_blocks_are_zero_wherever_they_lie),
-        cmocka_unit_test(aligned_blocks_come_from_it_up_to_a_page),
-        cmocka_unit_test(a_block_grows_where_it_is_or_moves_with_its_bytes),
-        cmocka_unit_test(much_that_is_freed_goes_back_to_the_kernel),
-        cmocka_unit_test(all_that_is_free_goes_back_when_told),
-        cmocka_unit_test(a_program_keeps_more_only_while_it_is_busy),
+        cmocka_unit_test(freed_space_is_reused_first),
+        cmocka_unit_test(calloc_zeroes_reused_memory),
+        cmocka_unit_test(alignment_up_to_a_page_is_supported),
+        cmocka_unit_test(realloc_grows_in_place_or_copies),
+        cmocka_unit_test(large_free_releases_pages_to_kernel),
+        cmocka_unit_test(explicit_release_frees_all_pages),
+        cmocka_unit_test(freed_pages_are_cached_only_while_busy),
         cmocka_unit_test(threads_never_share_a_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,7 +12,7 @@
 
 #include "base/file.h"
 
-enum { LINES = 1000, SIZE_MAX_HERE = 4000, LINE_SIZE = 9 };
+enum { LINES = 1000, ROTATE_SIZE = 4000, LINE_SIZE = 9 };
 
 static char dir[] = "/tmp/tutti-lines-XXXXXX";
 
@@ -62,7 +62,7 @@ static void add_lines(struct tt_line_file *file, unsigned from, unsigned to)
     }
 }
 
-static void all_lines_are_there_in_order_when_it_ends(void **state)
+static void close_flushes_all_lines_in_order(void **state)
 {
     struct tt_line_file *file = open_file(1 << 20);
     add_lines(file, 0, LINES);
@@ -75,22 +75,22 @@ static void all_lines_are_there_in_order_when_it_ends(void **state)
     }
 }
 
-static void a_full_file_gives_way_to_a_new_one(void **state)
+static void full_file_is_rotated(void **state)
 {
-    struct tt_line_file *file = open_file(SIZE_MAX_HERE);
+    struct tt_line_file *file = open_file(ROTATE_SIZE);
     add_lines(file, 0, LINES);
     tt_line_file_free(file);
     TT_AUTO_BUF struct tt_buf old = read_all("a.1");
     TT_AUTO_BUF struct tt_buf text = read_all("a");
     (void)state; /* the global dir is used */
-    assert_in_range(old.len, SIZE_MAX_HERE - LINE_SIZE, SIZE_MAX_HERE);
-    assert_in_range(text.len, LINE_SIZE, SIZE_MAX_HERE);
+    assert_in_range(old.len, ROTATE_SIZE - LINE_SIZE, ROTATE_SIZE);
+    assert_in_range(text.len, LINE_SIZE, ROTATE_SIZE);
     assert_int_equal(number_at(&old, old.len - LINE_SIZE) + 1, number_at(&text, 0));
     assert_int_equal(number_at(&text, text.len - LINE_SIZE), LINES - 1);
 }
 
 /* A directory at the file's path makes writes fail. */
-static void what_cannot_be_written_is_counted(void **state)
+static void failed_writes_are_counted(void **state)
 {
     char path[100];
     (void)state; /* the global dir is used */
@@ -111,9 +111,9 @@ static void what_cannot_be_written_is_counted(void **state)
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test_setup_teardown(all_lines_are_there_in_order_when_it_ends, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_full_file_gives_way_to_a_new_one, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_cannot_be_written_is_counted, setup, teardown),
+        cmocka_unit_test_setup_teardown(close_flushes_all_lines_in_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(full_file_is_rotated, setup, teardown),
+        cmocka_unit_test_setup_teardown(failed_writes_are_counted, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

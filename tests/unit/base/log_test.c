@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 /* Redirects the log to a pipe and returns the read end. */
-static int catch_log(int *ret_write_end)
+static int capture_log(int *ret_write_end)
 {
     int ends[2];
     assert_int_equal(pipe(ends), 0);
@@ -17,7 +17,7 @@ static int catch_log(int *ret_write_end)
     return ends[0];
 }
 
-static size_t end_catch(int read_end, int write_end, char *out, size_t out_size)
+static size_t end_capture(int read_end, int write_end, char *out, size_t out_size)
 {
     tt_log_setup(STDERR_FILENO, TT_LOG_INFO, NULL);
     close(write_end);
@@ -34,13 +34,13 @@ static void a_line_has_the_fixed_keys_first_and_then_its_fields(void **state)
     char text[1024];
     struct tt_err err;
     int write_end;
-    int read_end = catch_log(&write_end);
+    int read_end = capture_log(&write_end);
     tt_err_init(&err);
     int r = TT_FAIL(&err, TT_EIO, "disk");
     TT_IGNORE(TT_WRAP(&err, r, "append")); /* only the frames are needed */
     TT_LOG(TT_LOG_INFO, "raft", "became leader", TT_F_U64("term", 3), TT_F_I64("delta", -1),
            TT_F_BOOL("ok", false), TT_F_C("name", "a\"b"), TT_F_ERR(&err));
-    end_catch(read_end, write_end, text, sizeof text);
+    end_capture(read_end, write_end, text, sizeof text);
     assert_memory_equal(text, "{\"ts\":\"2", 8);
     assert_string_equal(strstr(text, ",\"level\""),
                         ",\"level\":\"info\",\"mod\":\"raft\",\"msg\":\"became leader\","
@@ -53,24 +53,24 @@ static void lines_below_the_level_are_not_written(void **state)
     (void)state; /* no fixture */
     char text[1024];
     int write_end;
-    int read_end = catch_log(&write_end);
+    int read_end = capture_log(&write_end);
     TT_LOG(TT_LOG_DEBUG, "m", "hidden");
     TT_LOG(TT_LOG_WARN, "m", "shown");
-    end_catch(read_end, write_end, text, sizeof text);
+    end_capture(read_end, write_end, text, sizeof text);
     assert_null(strstr(text, "hidden"));
     assert_non_null(strstr(text, "shown"));
 }
 
-static void a_long_value_is_cut_and_the_line_stays_whole(void **state)
+static void long_value_is_truncated_and_line_stays_valid(void **state)
 {
     (void)state; /* no fixture */
     static char text[65536];
     static char value[20000];
     int write_end;
-    int read_end = catch_log(&write_end);
+    int read_end = capture_log(&write_end);
     memset(value, 'v', sizeof value);
     TT_LOG(TT_LOG_INFO, "m", "big", TT_F_STR("name", tt_str(value, sizeof value)));
-    size_t len = end_catch(read_end, write_end, text, sizeof text);
+    size_t len = end_capture(read_end, write_end, text, sizeof text);
     assert_in_range(len, 4096, 8192);
     assert_string_equal(text + len - 3, "\"}\n");
 }
@@ -100,7 +100,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_has_the_fixed_keys_first_and_then_its_fields),
         cmocka_unit_test(lines_below_the_level_are_not_written),
-        cmocka_unit_test(a_long_value_is_cut_and_the_line_stays_whole),
+        cmocka_unit_test(long_value_is_truncated_and_line_stays_valid),
         cmocka_unit_test(a_line_that_cannot_be_written_is_counted),
         cmocka_unit_test(level_names_parse),
     };

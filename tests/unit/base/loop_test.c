@@ -21,12 +21,12 @@ struct fixture {
     struct tt_timer timer;
     size_t ran;      /* messages run; read only after the join */
     size_t turns;    /* on_turn calls */
-    size_t unturned; /* messages run since the last on_turn */
+    size_t since_turn; /* messages run since the last on_turn */
     bool on_thread;  /* tt_loop_is_current inside a message */
     unsigned fired;  /* timer expirations */
 };
 
-struct note {
+struct test_msg {
     struct tt_msg msg;
     struct fixture *f;
 };
@@ -35,24 +35,24 @@ static void on_turn(void *ctx)
 {
     struct fixture *f = ctx;
     f->turns++;
-    f->unturned = 0;
+    f->since_turn = 0;
 }
 
-static void run_note(struct tt_msg *msg)
+static void run_test_msg(struct tt_msg *msg)
 {
-    struct note *note = TT_CONTAINER_OF(msg, struct note, msg);
-    note->f->ran++;
-    note->f->unturned++;
-    note->f->on_thread = tt_loop_is_current(note->f->loop);
-    tt_free(note);
+    struct test_msg *test_msg = TT_CONTAINER_OF(msg, struct test_msg, msg);
+    test_msg->f->ran++;
+    test_msg->f->since_turn++;
+    test_msg->f->on_thread = tt_loop_is_current(test_msg->f->loop);
+    tt_free(test_msg);
 }
 
-static struct note *note_new(struct fixture *f, void (*run)(struct tt_msg *))
+static struct test_msg *test_msg_new(struct fixture *f, void (*run)(struct tt_msg *))
 {
-    struct note *note = TT_NEW(struct note);
-    note->f = f;
-    note->msg.run = run;
-    return note;
+    struct test_msg *test_msg = TT_NEW(struct test_msg);
+    test_msg->f = f;
+    test_msg->msg.run = run;
+    return test_msg;
 }
 
 static int set_up(void **state)
@@ -79,19 +79,19 @@ static void posted_messages_run_on_the_loops_thread_before_it_ends(void **state)
     assert_int_equal(tt_loop_start(f->loop, NULL), TT_OK);
     assert_false(tt_loop_is_current(f->loop));
     for (size_t i = 0; i < POSTS; i++) {
-        assert_int_equal(tt_loop_post(f->loop, &note_new(f, run_note)->msg), TT_OK);
+        assert_int_equal(tt_loop_post(f->loop, &test_msg_new(f, run_test_msg)->msg), TT_OK);
     }
     tt_loop_free(f->loop);
     f->loop = NULL;
     assert_int_equal(f->ran, POSTS);
-    assert_int_equal(f->unturned, 0);
+    assert_int_equal(f->since_turn, 0);
     assert_true(f->turns > 0);
 }
 
 static void a_message_sees_itself_on_the_loops_thread(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(tt_loop_post(f->loop, &note_new(f, run_note)->msg), TT_OK);
+    assert_int_equal(tt_loop_post(f->loop, &test_msg_new(f, run_test_msg)->msg), TT_OK);
     tt_loop_stop(f->loop);
     tt_loop_run_here(f->loop);
     assert_true(f->on_thread);
@@ -100,20 +100,20 @@ static void a_message_sees_itself_on_the_loops_thread(void **state)
 static void a_loop_that_never_ran_can_be_freed_with_messages_waiting(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(tt_loop_post(f->loop, &note_new(f, run_note)->msg), TT_OK);
+    assert_int_equal(tt_loop_post(f->loop, &test_msg_new(f, run_test_msg)->msg), TT_OK);
     tt_loop_free(f->loop);
     f->loop = NULL;
     assert_int_equal(f->ran, 1);
 }
 
-static void posting_to_an_ended_loop_is_refused(void **state)
+static void posting_to_stopped_loop_fails(void **state)
 {
     struct fixture *f = *state;
     tt_loop_stop(f->loop);
     tt_loop_run_here(f->loop);
-    struct note *note = note_new(f, run_note);
-    assert_int_equal(tt_loop_post(f->loop, &note->msg), TT_ECLOSED);
-    tt_free(note);
+    struct test_msg *test_msg = test_msg_new(f, run_test_msg);
+    assert_int_equal(tt_loop_post(f->loop, &test_msg->msg), TT_ECLOSED);
+    tt_free(test_msg);
 }
 
 static void stop_on_third(struct tt_timer *timer)
@@ -134,7 +134,7 @@ static void a_timer_repeats_until_closed(void **state)
     assert_int_equal(f->fired, 3);
 }
 
-static void writing_to_nobody_is_an_error_and_no_signal(void **state)
+static void broken_pipe_returns_epipe_without_signal(void **state)
 {
     struct fixture *f = *state;
     int ends[2];
@@ -223,9 +223,9 @@ int main(void)
         LOOP_TEST(posted_messages_run_on_the_loops_thread_before_it_ends),
         LOOP_TEST(a_message_sees_itself_on_the_loops_thread),
         LOOP_TEST(a_loop_that_never_ran_can_be_freed_with_messages_waiting),
-        LOOP_TEST(posting_to_an_ended_loop_is_refused),
+        LOOP_TEST(posting_to_stopped_loop_fails),
         LOOP_TEST(a_timer_repeats_until_closed),
-        LOOP_TEST(writing_to_nobody_is_an_error_and_no_signal),
+        LOOP_TEST(broken_pipe_returns_epipe_without_signal),
         LOOP_TEST(a_stalled_turn_is_logged_with_its_operation),
         cmocka_unit_test(uv_errors_become_codes_with_their_text),
     };

@@ -19,7 +19,7 @@ static void arena_memory_is_aligned_and_separate(void **state)
     assert_int_equal(b - a, 16);
 }
 
-static void an_arena_refuses_what_passes_its_maximum(void **state)
+static void arena_enforces_its_maximum(void **state)
 {
     (void)state; /* no fixture */
     TT_AUTO(tt_arena) arena = tt_arena_new(64, 128);
@@ -30,7 +30,7 @@ static void an_arena_refuses_what_passes_its_maximum(void **state)
     assert_int_equal(tt_arena_used(arena), 128);
 }
 
-static void a_reset_arena_gives_its_whole_room_again(void **state)
+static void reset_restores_full_capacity(void **state)
 {
     (void)state; /* no fixture */
     TT_AUTO(tt_arena) arena = tt_arena_new(64, 256);
@@ -65,7 +65,7 @@ static void arena_text_is_copied_and_terminated(void **state)
     assert_string_equal(tt_arena_printf(arena, "%d-%s", 42, "x"), "42-x");
 }
 
-static void bounded_allocation_refuses_more_than_its_bound(void **state)
+static void bounded_allocation_enforces_its_bound(void **state)
 {
     (void)state; /* no fixture */
     assert_null(tt_try_malloc(101, 100));
@@ -74,7 +74,7 @@ static void bounded_allocation_refuses_more_than_its_bound(void **state)
     tt_free(p);
 }
 
-static void torture_fails_exactly_the_nth_allocation(void **state)
+static void fault_injection_fails_nth_allocation(void **state)
 {
     (void)state; /* no fixture */
     tt_try_malloc_fail_at(2);
@@ -101,12 +101,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(arena_memory_is_aligned_and_separate),
-        cmocka_unit_test(an_arena_refuses_what_passes_its_maximum),
-        cmocka_unit_test(a_reset_arena_gives_its_whole_room_again),
+        cmocka_unit_test(arena_enforces_its_maximum),
+        cmocka_unit_test(reset_restores_full_capacity),
         cmocka_unit_test(a_secret_is_overwritten_by_the_reset),
         cmocka_unit_test(arena_text_is_copied_and_terminated),
-        cmocka_unit_test(bounded_allocation_refuses_more_than_its_bound),
-        cmocka_unit_test(torture_fails_exactly_the_nth_allocation),
+        cmocka_unit_test(bounded_allocation_enforces_its_bound),
+        cmocka_unit_test(fault_injection_fails_nth_allocation),
         cmocka_unit_test(take_empties_the_source),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

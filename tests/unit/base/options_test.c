@@ -31,7 +31,7 @@ static int parse(struct line *line, int argc, const char **argv)
     return tt_options_parse(&set, argc, copy, line->words, &line->word_count, NULL);
 }
 
-static void every_form_of_an_option_is_understood(void **state)
+static void every_option_form_is_parsed(void **state)
 {
     (void)state;
     struct line line = {.name = NULL};
@@ -65,7 +65,7 @@ static void a_flag_can_be_switched_off(void **state)
     assert_int_equal(parse(&line, 1, odd), TT_EBADREQUEST);
 }
 
-static void what_is_not_understood_is_refused(void **state)
+static void invalid_options_are_rejected(void **state)
 {
     (void)state;
     const char *lines[][1] = {{"--nam"}, {"-z"}, {"-xy"}, {"--name"}, {"-cfive"}, {"--count=-1"}};
@@ -134,7 +134,7 @@ static void a_file_gives_options_and_the_command_line_wins(void **state)
     tt_buf_fini(&line.config.text);
 }
 
-static void a_file_with_what_is_not_understood_is_refused(void **state)
+static void invalid_config_file_is_rejected(void **state)
 {
     (void)state;
     static const char *const texts[] = {
@@ -176,13 +176,13 @@ static void an_alias_sets_its_option_and_is_absent_from_help(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_form_of_an_option_is_understood),
+        cmocka_unit_test(every_option_form_is_parsed),
         cmocka_unit_test(a_flag_can_be_switched_off),
-        cmocka_unit_test(what_is_not_understood_is_refused),
+        cmocka_unit_test(invalid_options_are_rejected),
         cmocka_unit_test(a_list_is_bounded),
         cmocka_unit_test(an_alias_sets_its_option_and_is_absent_from_help),
         cmocka_unit_test(a_file_gives_options_and_the_command_line_wins),
-        cmocka_unit_test(a_file_with_what_is_not_understood_is_refused),
+        cmocka_unit_test(invalid_config_file_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,7 +69,7 @@ static void only_the_first_post_after_a_drain_wakes(void **state)
     assert_int_equal(seen.out_of_order, 0);
 }
 
-static void a_full_box_refuses_requests_but_not_answers(void **state)
+static void full_mailbox_rejects_requests_but_not_responses(void **state)
 {
     (void)state; /* no fixture */
     struct tt_mailbox *box = box_new(1);
@@ -80,7 +80,7 @@ static void a_full_box_refuses_requests_but_not_answers(void **state)
     assert_int_equal(tt_mailbox_post(box, &items[0].msg), TT_OK);
     assert_int_equal(tt_mailbox_post(box, &items[1].msg), TT_EBUSY);
     items[2].msg.next = &items[3].msg;
-    assert_int_equal(tt_mailbox_post_answers(box, &items[2].msg, &items[3].msg), TT_OK);
+    assert_int_equal(tt_mailbox_post_responses(box, &items[2].msg, &items[3].msg), TT_OK);
     assert_int_equal(tt_mailbox_count(box), 1);
     assert_int_equal(tt_mailbox_drain(box), 3);
     assert_int_equal(seen.out_of_order, 0);
@@ -88,14 +88,14 @@ static void a_full_box_refuses_requests_but_not_answers(void **state)
     box_end(box);
 }
 
-static void a_closed_box_refuses_everything(void **state)
+static void closed_mailbox_rejects_everything(void **state)
 {
     (void)state; /* no fixture */
     struct tt_mailbox *box = box_new(1);
     struct item item = {{NULL, run_item}, 0, 0};
     tt_mailbox_close(box);
     assert_int_equal(tt_mailbox_post(box, &item.msg), TT_ECLOSED);
-    assert_int_equal(tt_mailbox_post_answer(box, &item.msg), TT_ECLOSED);
+    assert_int_equal(tt_mailbox_post_response(box, &item.msg), TT_ECLOSED);
     box_end(box);
 }
 
@@ -107,7 +107,7 @@ static void run_and_repost(struct tt_msg *msg)
     TT_IGNORE(tt_mailbox_post(repost_box, msg)); /* verified by the drain count */
 }
 
-static void a_drain_leaves_what_is_posted_meanwhile(void **state)
+static void drain_defers_messages_posted_during_it(void **state)
 {
     (void)state; /* no fixture */
     repost_box = box_new(4);
@@ -181,9 +181,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_first_post_after_a_drain_wakes),
-        cmocka_unit_test(a_full_box_refuses_requests_but_not_answers),
-        cmocka_unit_test(a_closed_box_refuses_everything),
-        cmocka_unit_test(a_drain_leaves_what_is_posted_meanwhile),
+        cmocka_unit_test(full_mailbox_rejects_requests_but_not_responses),
+        cmocka_unit_test(closed_mailbox_rejects_everything),
+        cmocka_unit_test(drain_defers_messages_posted_during_it),
         cmocka_unit_test(each_producers_messages_stay_in_order),
         cmocka_unit_test(a_list_keeps_order_and_unlinked_nodes_are_empty),
     };

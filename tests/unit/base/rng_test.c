@@ -25,7 +25,7 @@ static void the_same_seed_gives_the_same_stream(void **state)
     assert_int_equal(equal, 0);
 }
 
-static void bytes_are_those_of_the_numbers(void **state)
+static void fill_matches_u64_stream(void **state)
 {
     (void)state; /* no fixture */
     for (size_t size = 0; size <= 40; size++) {
@@ -44,7 +44,7 @@ static void bytes_are_those_of_the_numbers(void **state)
     }
 }
 
-static void every_value_below_the_bound_comes_about_as_often(void **state)
+static void bounded_values_are_uniform(void **state)
 {
     (void)state; /* no fixture */
     struct tt_rng rng;
@@ -105,8 +105,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_same_seed_gives_the_same_stream),
-        cmocka_unit_test(bytes_are_those_of_the_numbers),
-        cmocka_unit_test(every_value_below_the_bound_comes_about_as_often),
+        cmocka_unit_test(fill_matches_u64_stream),
+        cmocka_unit_test(bounded_values_are_uniform),
         cmocka_unit_test(ranges_include_both_ends),
         cmocka_unit_test(units_and_chances_stay_in_bounds),
         cmocka_unit_test(uids_are_version_4_and_differ),

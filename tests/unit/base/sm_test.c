@@ -51,7 +51,7 @@ static bool aborts(void (*fn)(void))
     return WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT;
 }
 
-static void legal_moves_pass(void **state)
+static void legal_transitions_succeed(void **state)
 {
     (void)state; /* no fixture */
     struct op op;
@@ -88,7 +88,7 @@ static void end_while_busy(void)
     tt_sm_fini(&op.sm);
 }
 
-static void illegal_moves_broken_invariants_and_early_ends_abort(void **state)
+static void violations_abort(void **state)
 {
     (void)state; /* no fixture */
     assert_true(aborts(skip_a_state));
@@ -99,8 +99,8 @@ static void illegal_moves_broken_invariants_and_early_ends_abort(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(legal_moves_pass),
-        cmocka_unit_test(illegal_moves_broken_invariants_and_early_ends_abort),
+        cmocka_unit_test(legal_transitions_succeed),
+        cmocka_unit_test(violations_abort),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -79,7 +79,7 @@ static void hashes_depend_on_every_byte_and_the_length(void **state)
     }
 }
 
-static void hex_round_trips_and_refuses_junk(void **state)
+static void hex_round_trips_and_rejects_invalid_input(void **state)
 {
     (void)state; /* no fixture */
     const uint8_t bytes[] = {0x00, 0xab, 0xff};
@@ -111,7 +111,7 @@ static void base64_agrees_with_the_rfc_both_ways(void **state)
     }
 }
 
-static void base64url_has_no_padding_and_one_text_for_each_value(void **state)
+static void base64url_is_unpadded_and_canonical(void **state)
 {
     (void)state;
     static const uint8_t bytes[] = {0xfb, 0xef, 0xff, 0xfe, 0x01};
@@ -131,7 +131,7 @@ static void base64url_has_no_padding_and_one_text_for_each_value(void **state)
     assert_int_equal(tt_base64url_decode(TT_STR("--__"), back, 2), -1);
 }
 
-static void base64_refuses_what_is_not_canonical(void **state)
+static void base64_rejects_non_canonical_input(void **state)
 {
     (void)state; /* no fixture */
     const char *const bad[] = {
@@ -143,7 +143,7 @@ static void base64_refuses_what_is_not_canonical(void **state)
     assert_int_equal(tt_base64_decode(TT_STR("Zm9v"), out, 2), -1);
 }
 
-static void utf8_refuses_overlong_surrogates_and_cuts(void **state)
+static void utf8_rejects_overlong_surrogate_and_truncated(void **state)
 {
     (void)state; /* no fixture */
     assert_true(tt_utf8_valid(TT_STR("a\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80")));
@@ -155,7 +155,7 @@ static void utf8_refuses_overlong_surrogates_and_cuts(void **state)
     assert_false(tt_utf8_valid(TT_STR("\x80")));
 }
 
-static void utf8_is_shortened_between_characters(void **state)
+static void utf8_is_truncated_at_character_boundary(void **state)
 {
     static const struct tt_str text = {"a\xc3\xa4\xe2\x82\xac", 6};
     static const size_t sizes[] = {0, 1, 1, 3, 3, 3, 6, 6};
@@ -173,12 +173,12 @@ int main(void)
         cmocka_unit_test(searching_and_trimming),
         cmocka_unit_test(numbers_must_be_whole_and_in_range),
         cmocka_unit_test(hashes_depend_on_every_byte_and_the_length),
-        cmocka_unit_test(hex_round_trips_and_refuses_junk),
+        cmocka_unit_test(hex_round_trips_and_rejects_invalid_input),
         cmocka_unit_test(base64_agrees_with_the_rfc_both_ways),
-        cmocka_unit_test(base64_refuses_what_is_not_canonical),
-        cmocka_unit_test(base64url_has_no_padding_and_one_text_for_each_value),
-        cmocka_unit_test(utf8_refuses_overlong_surrogates_and_cuts),
-        cmocka_unit_test(utf8_is_shortened_between_characters),
+        cmocka_unit_test(base64_rejects_non_canonical_input),
+        cmocka_unit_test(base64url_is_unpadded_and_canonical),
+        cmocka_unit_test(utf8_rejects_overlong_surrogate_and_truncated),
+        cmocka_unit_test(utf8_is_truncated_at_character_boundary),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

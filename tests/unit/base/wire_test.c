@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-static void a_number_is_read_as_it_was_written_in_the_size_foretold(void **state)
+static void varint_round_trips_with_predicted_size(void **state)
 {
     (void)state;
     for (unsigned bit = 0; bit < 64; bit++) {
@@ -33,7 +33,7 @@ static bool reads_number(const char *bytes, size_t size)
     return good;
 }
 
-static void numbers_of_too_many_bytes_or_bits_are_refused(void **state)
+static void malformed_varints_are_rejected(void **state)
 {
     (void)state;
     assert_false(reads_number("", 0));
@@ -45,7 +45,7 @@ static void numbers_of_too_many_bytes_or_bits_are_refused(void **state)
     assert_false(reads_number("\xff\xff\xff\xff\xff\xff\xff\xff\xff\x81\x00", 11));
 }
 
-static void bytes_that_go_on_behind_the_end_are_refused(void **state)
+static void length_past_end_is_rejected(void **state)
 {
     (void)state;
     struct tt_str value = TT_STR("before");
@@ -61,7 +61,7 @@ static void bytes_that_go_on_behind_the_end_are_refused(void **state)
     assert_true(tt_str_eq(value, TT_STR("abc")));
 }
 
-static void an_optional_field_is_left_when_another_follows(void **state)
+static void absent_optional_field_keeps_default(void **state)
 {
     (void)state;
     uint64_t number = 5;
@@ -75,7 +75,7 @@ static void an_optional_field_is_left_when_another_follows(void **state)
     assert_true(tt_str_eq(text, TT_STR("x")) && tt_wire_done(&wire));
 }
 
-static void an_optional_field_over_its_limit_is_refused(void **state)
+static void optional_field_over_limit_is_rejected(void **state)
 {
     (void)state;
     uint64_t number = 5;
@@ -87,7 +87,7 @@ static void an_optional_field_over_its_limit_is_refused(void **state)
     assert_true(number == 5 && text.len == 0);
 }
 
-static void a_field_is_as_long_as_foretold(void **state)
+static void field_size_matches_prediction(void **state)
 {
     (void)state;
     static char data[300];
@@ -101,12 +101,12 @@ static void a_field_is_as_long_as_foretold(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_number_is_read_as_it_was_written_in_the_size_foretold),
-        cmocka_unit_test(numbers_of_too_many_bytes_or_bits_are_refused),
-        cmocka_unit_test(bytes_that_go_on_behind_the_end_are_refused),
-        cmocka_unit_test(an_optional_field_is_left_when_another_follows),
-        cmocka_unit_test(an_optional_field_over_its_limit_is_refused),
-        cmocka_unit_test(a_field_is_as_long_as_foretold),
+        cmocka_unit_test(varint_round_trips_with_predicted_size),
+        cmocka_unit_test(malformed_varints_are_rejected),
+        cmocka_unit_test(length_past_end_is_rejected),
+        cmocka_unit_test(absent_optional_field_keeps_default),
+        cmocka_unit_test(optional_field_over_limit_is_rejected),
+        cmocka_unit_test(field_size_matches_prediction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@ struct job {
     struct tt_work work;
     unsigned input;
     unsigned output;
-    bool answered;
+    bool completed;
 };
 
 static void square(struct tt_work *work)
@@ -26,13 +26,13 @@ static void square(struct tt_work *work)
     job->output = job->input * job->input;
 }
 
-static void note_answer(struct tt_work *work)
+static void mark_completed(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
-    job->answered = true;
+    job->completed = true;
 }
 
-static void every_item_runs_and_is_answered_on_the_draining_thread(void **state)
+static void every_item_runs_and_completes_on_draining_thread(void **state)
 {
     (void)state; /* no fixture */
     struct tt_mailbox *reply = tt_mailbox_new(1, NULL, NULL);
@@ -40,14 +40,14 @@ static void every_item_runs_and_is_answered_on_the_draining_thread(void **state)
     struct job *jobs = tt_xcalloc(ITEMS, sizeof *jobs);
     for (unsigned i = 0; i < ITEMS; i++) {
         jobs[i].input = i;
-        jobs[i].work = (struct tt_work){.work = square, .done = note_answer, .reply = reply};
+        jobs[i].work = (struct tt_work){.work = square, .done = mark_completed, .reply = reply};
         assert_int_equal(tt_pool_submit(pool, &jobs[i].work), TT_OK);
     }
     tt_pool_free(pool);
     tt_mailbox_close(reply);
     assert_int_equal(tt_mailbox_drain(reply), ITEMS);
     for (unsigned i = 0; i < ITEMS; i++) {
-        assert_true(jobs[i].answered);
+        assert_true(jobs[i].completed);
         assert_int_equal(jobs[i].output, i * i);
     }
     tt_mailbox_free(reply);
@@ -83,36 +83,36 @@ static void a_full_queue_is_busy(void **state)
 }
 
 /* Opens only when all work items and the test thread wait on it concurrently. */
-static pthread_barrier_t meeting;
+static pthread_barrier_t barrier;
 
-static void meet(struct tt_work *work)
+static void wait_at_barrier(struct tt_work *work)
 {
     (void)work; /* only waits at the barrier */
-    (void)pthread_barrier_wait(&meeting);
+    (void)pthread_barrier_wait(&barrier);
 }
 
-static void as_many_run_at_once_as_it_may_have_threads(void **state)
+static void all_threads_run_concurrently(void **state)
 {
     (void)state; /* no fixture */
     enum { THREADS = 4 };
-    assert_int_equal(pthread_barrier_init(&meeting, NULL, THREADS + 1), 0);
+    assert_int_equal(pthread_barrier_init(&barrier, NULL, THREADS + 1), 0);
     struct tt_pool *pool = tt_pool_new(THREADS, 0, ITEMS);
     struct tt_work items[THREADS];
     for (size_t i = 0; i < THREADS; i++) {
-        items[i] = (struct tt_work){.work = meet};
+        items[i] = (struct tt_work){.work = wait_at_barrier};
         assert_int_equal(tt_pool_submit(pool, &items[i]), TT_OK);
     }
-    (void)pthread_barrier_wait(&meeting);
+    (void)pthread_barrier_wait(&barrier);
     tt_pool_free(pool);
-    pthread_barrier_destroy(&meeting);
+    pthread_barrier_destroy(&barrier);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_item_runs_and_is_answered_on_the_draining_thread),
+        cmocka_unit_test(every_item_runs_and_completes_on_draining_thread),
         cmocka_unit_test(a_full_queue_is_busy),
-        cmocka_unit_test(as_many_run_at_once_as_it_may_have_threads),
+        cmocka_unit_test(all_threads_run_concurrently),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

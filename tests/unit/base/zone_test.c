@@ -33,7 +33,7 @@ static struct tt_str zone_file(char out[FILE_SIZE])
     return tt_str(out, (size_t)(body + 9 + 12 - out));
 }
 
-static void an_offset_changes_when_the_file_says(void **state)
+static void offset_changes_at_transition(void **state)
 {
     char bytes[FILE_SIZE];
     struct tt_zone *zone = NULL;
@@ -46,7 +46,7 @@ static void an_offset_changes_when_the_file_says(void **state)
     tt_zone_free(zone);
 }
 
-static void a_file_that_is_cut_off_is_refused(void **state)
+static void truncated_file_is_rejected(void **state)
 {
     char bytes[FILE_SIZE];
     struct tt_str whole = zone_file(bytes);
@@ -64,8 +64,8 @@ static void a_file_that_is_cut_off_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_offset_changes_when_the_file_says),
-        cmocka_unit_test(a_file_that_is_cut_off_is_refused),
+        cmocka_unit_test(offset_changes_at_transition),
+        cmocka_unit_test(truncated_file_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

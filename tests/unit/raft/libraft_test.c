@@ -14,33 +14,33 @@
 
 /* An allocator that counts the library's allocations and never fails. */
 struct heap {
-    size_t out;  /* blocks not yet freed */
+    size_t outstanding;  /* blocks not yet freed */
     void *watch; /* block whose release is counted */
     size_t watched_free_count;
 };
 
 static void *heap_malloc(void *data, size_t size)
 {
-    ((struct heap *)data)->out++;
+    ((struct heap *)data)->outstanding++;
     return test_malloc(size);
 }
 static void heap_free(void *data, void *p)
 {
     struct heap *heap = data;
     if (p) {
-        heap->out--;
+        heap->outstanding--;
         heap->watched_free_count += p == heap->watch;
         test_free(p);
     }
 }
 static void *heap_calloc(void *data, size_t count, size_t size)
 {
-    ((struct heap *)data)->out++;
+    ((struct heap *)data)->outstanding++;
     return test_calloc(count, size);
 }
 static void *heap_realloc(void *data, void *p, size_t size)
 {
-    ((struct heap *)data)->out += p == NULL;
+    ((struct heap *)data)->outstanding += p == NULL;
     return test_realloc(p, size);
 }
 static void *heap_aligned(void *data, size_t alignment, size_t size)
@@ -125,7 +125,7 @@ static int append(struct fixture *f, raft_term term, raft_index prev, struct raf
     return step(f, &event, 10);
 }
 
-static void the_version_is_the_one_whose_ownership_we_know(void **state)
+static void library_version_is_supported(void **state)
 {
     (void)state;
     /* The library does not export its version, so this checks the header's. The tests below check
@@ -133,15 +133,15 @@ static void the_version_is_the_one_whose_ownership_we_know(void **state)
     assert_in_range(RAFT_VERSION_NUMBER, 2201, 2299);
 }
 
-static void a_closed_server_has_given_everything_back(void **state)
+static void closed_server_frees_all_memory(void **state)
 {
     struct fixture *f = *state;
     start(f, 2, 3);
     raft_close(&f->raft, NULL);
-    assert_int_equal(f->heap.out, 0);
+    assert_int_equal(f->heap.outstanding, 0);
 }
 
-static void received_entries_are_ours_exactly_when_the_update_has_them(void **state)
+static void caller_owns_received_entries_only_if_in_the_update(void **state)
 {
     struct fixture *f = *state;
     start(f, 2, 3);
@@ -165,15 +165,15 @@ static void received_entries_are_ours_exactly_when_the_update_has_them(void **st
     assert_int_equal(append(f, 1, 7, &entry, 1), 0); /* a gap: rejected */
     assert_int_equal(f->heap.watched_free_count, 1);
     raft_close(&f->raft, NULL);
-    assert_int_equal(f->heap.out, 0);
+    assert_int_equal(f->heap.outstanding, 0);
 }
 
-static void submit_keeps_nothing_of_ours(void **state)
+static void submit_does_not_retain_entries(void **state)
 {
     struct fixture *f = *state;
     start(f, 1, 1);
     assert_int_equal(raft_state(&f->raft), RAFT_LEADER);
-    size_t before = f->heap.out;
+    size_t before = f->heap.outstanding;
     char payload[8] = "payload";
     struct raft_entry entry = {
         .term = 1, .type = RAFT_COMMAND, .buf = {payload, sizeof payload}, .batch = payload};
@@ -182,9 +182,9 @@ static void submit_keeps_nothing_of_ours(void **state)
     event.submit.n = 1;
     assert_int_equal(step(f, &event, 10), 0);
     assert_ptr_equal(f->update.entries.batch, &entry);
-    assert_int_equal(f->heap.out, before);
+    assert_int_equal(f->heap.outstanding, before);
     raft_close(&f->raft, NULL);
-    assert_int_equal(f->heap.out, 0);
+    assert_int_equal(f->heap.outstanding, 0);
 }
 
 /* Shows rule 3, which is why the node increments the term first. */
@@ -199,7 +199,7 @@ static void a_sole_voter_leads_in_the_term_it_is_given(void **state)
 }
 
 /* Shows rule 1, which is why the node splits messages. */
-static void a_configuration_behind_a_command_gets_the_wrong_index(void **state)
+static void configuration_after_a_command_gets_the_wrong_index(void **state)
 {
     struct fixture *f = *state;
     start(f, 2, 3);
@@ -220,13 +220,13 @@ static void a_configuration_behind_a_command_gets_the_wrong_index(void **state)
     raft_free(token);
     raft_free(entries[1].buf.base);
     raft_close(&f->raft, NULL);
-    assert_int_equal(f->heap.out, 0);
+    assert_int_equal(f->heap.outstanding, 0);
 }
 
 #define WITH_LIBRARY(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 /* A command may follow a configuration in its entry (docs/adr/0051). */
-static void what_follows_a_configuration_is_not_looked_at(void **state)
+static void bytes_after_a_configuration_are_ignored(void **state)
 {
     (void)state;
     struct raft_configuration before;
@@ -250,13 +250,13 @@ static void what_follows_a_configuration_is_not_looked_at(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_version_is_the_one_whose_ownership_we_know),
-        WITH_LIBRARY(a_closed_server_has_given_everything_back),
-        WITH_LIBRARY(received_entries_are_ours_exactly_when_the_update_has_them),
-        WITH_LIBRARY(submit_keeps_nothing_of_ours),
+        cmocka_unit_test(library_version_is_supported),
+        WITH_LIBRARY(closed_server_frees_all_memory),
+        WITH_LIBRARY(caller_owns_received_entries_only_if_in_the_update),
+        WITH_LIBRARY(submit_does_not_retain_entries),
         WITH_LIBRARY(a_sole_voter_leads_in_the_term_it_is_given),
-        WITH_LIBRARY(a_configuration_behind_a_command_gets_the_wrong_index),
-        WITH_LIBRARY(what_follows_a_configuration_is_not_looked_at),
+        WITH_LIBRARY(configuration_after_a_command_gets_the_wrong_index),
+        WITH_LIBRARY(bytes_after_a_configuration_are_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,7 @@ struct world {
     int port_fds[MEMBERS];  /* sockets that reserve the ports */
     struct tt_mailbox *box; /* completions for the test thread */
     sem_t wake;
-    struct tt_err fault;
+    struct tt_err fatal_err;
 };
 
 static void on_wake(void *ctx)
@@ -35,7 +35,7 @@ static void on_wake(void *ctx)
 
 static void on_fatal(void *ctx, const struct tt_err *err)
 {
-    ((struct world *)ctx)->fault = *err;
+    ((struct world *)ctx)->fatal_err = *err;
 }
 
 /* Runs completions until `*done` is set. Returns false after WAIT_MS. */
@@ -67,7 +67,7 @@ static void issue(struct world *world, size_t i)
 }
 
 /* Creates member `i` without starting it. Member 0 bootstraps the cluster; the others join it. */
-static int make_member(struct world *world, size_t i)
+static int create_member(struct world *world, size_t i)
 {
     char dir[FIXTURE_PATH_SIZE];
     char name[8];
@@ -109,7 +109,7 @@ static void open_member(struct world *world, size_t i)
 {
     struct tt_err err;
     tt_err_init(&err);
-    assert_int_equal(make_member(world, i), TT_OK);
+    assert_int_equal(create_member(world, i), TT_OK);
     fixture_must(tt_replica_start(world->replicas[i], &err), &err);
 }
 
@@ -117,7 +117,7 @@ static int world_up(void **state)
 {
     struct world *world = test_calloc(1, sizeof *world);
     fixture_up(&world->fixture);
-    tt_err_init(&world->fault);
+    tt_err_init(&world->fatal_err);
     world->pool = tt_pool_new(2, 0, 1024);
     assert_int_equal(sem_init(&world->wake, 0, 0), 0);
     world->box = tt_mailbox_new(65536, on_wake, &world->wake);
@@ -199,7 +199,7 @@ static uint64_t deadline_ms(void)
 
 /* Reports whether to retry a request. A member that was not scheduled for half a second may have
  * lost its leader, in which case the request had no effect. */
-static bool ask_again(int code, uint64_t until_ms)
+static bool should_retry(int code, uint64_t until_ms)
 {
     return code == TT_EUNAVAILABLE && tt_clock_ms(tt_clock_real()) < until_ms;
 }
@@ -218,7 +218,7 @@ static void put(struct world *world, size_t member, unsigned number, size_t size
                                     .ctx = &done};
         assert_int_equal(proposer->propose(proposer, &op), TT_OK);
         assert_true(wait_for(world, &done));
-    } while (ask_again(op.code, until_ms));
+    } while (should_retry(op.code, until_ms));
     assert_int_equal(op.code, TT_OK);
 }
 
@@ -240,7 +240,7 @@ static int change(struct world *world, enum tt_change_kind kind, size_t member)
                        world->addresses[member]);
         assert_int_equal(cluster->change(cluster, &op), TT_OK);
         assert_true(wait_for(world, &done));
-    } while (ask_again(op.code, until_ms));
+    } while (should_retry(op.code, until_ms));
     return op.code;
 }
 
@@ -255,11 +255,11 @@ static void read_barrier(struct world *world, size_t member)
             .deadline_ms = until_ms, .reply = world->box, .done = read_done, .ctx = &done};
         assert_int_equal(cluster->read_index(cluster, &op), TT_OK);
         assert_true(wait_for(world, &done));
-    } while (ask_again(op.code, until_ms));
+    } while (should_retry(op.code, until_ms));
     assert_int_equal(op.code, TT_OK);
 }
 
-static void a_member_that_joins_late_gets_a_snapshot_of_many_pieces(void **state)
+static void late_member_receives_a_multi_chunk_snapshot(void **state)
 {
     enum { COUNT = 40, SIZE = 60 << 10 };
     struct world *world = *state;
@@ -280,7 +280,7 @@ static void a_member_that_joins_late_gets_a_snapshot_of_many_pieces(void **state
     assert_true(tt_version_hash(first) == tt_version_hash(second));
     tt_version_unref(first);
     tt_version_unref(second);
-    assert_int_equal(world->fault.code, TT_OK);
+    assert_int_equal(world->fatal_err.code, TT_OK);
 }
 
 static void a_member_stops_while_its_snapshot_is_written(void **state)
@@ -309,9 +309,9 @@ static void a_member_stops_while_its_snapshot_is_written(void **state)
 struct poster {
     struct world *world;
     struct tt_propose_op ops[POSTERS_OPS];
-    bool answered[POSTERS_OPS];
+    bool completed[POSTERS_OPS];
     size_t accepted;
-    int refusal; /* code of the first rejection; 0 if none */
+    int reject_code; /* code of the first rejection; 0 if none */
     sem_t begun;
 };
 
@@ -324,9 +324,9 @@ static void *post_all(void *ctx)
         *op = (struct tt_propose_op){.command = put_command((unsigned)i, 16),
                                      .reply = poster->world->box,
                                      .done = propose_done,
-                                     .ctx = &poster->answered[i]};
-        poster->refusal = proposer->propose(proposer, op);
-        if (poster->refusal != TT_OK) {
+                                     .ctx = &poster->completed[i]};
+        poster->reject_code = proposer->propose(proposer, op);
+        if (poster->reject_code != TT_OK) {
             break;
         }
         poster->accepted++;
@@ -338,7 +338,7 @@ static void *post_all(void *ctx)
     return NULL;
 }
 
-static void every_accepted_write_is_answered_when_a_member_stops(void **state)
+static void accepted_writes_complete_when_a_member_stops(void **state)
 {
     struct world *world = *state;
     open_member(world, 0);
@@ -352,9 +352,9 @@ static void every_accepted_write_is_answered_when_a_member_stops(void **state)
     tt_replica_stop(world->replicas[0]);
     assert_int_equal(pthread_join(thread, NULL), 0);
     (void)tt_mailbox_drain(world->box);
-    assert_true(poster->refusal == TT_OK || poster->refusal == TT_ECLOSED);
+    assert_true(poster->reject_code == TT_OK || poster->reject_code == TT_ECLOSED);
     for (size_t i = 0; i < poster->accepted; i++) {
-        assert_true(poster->answered[i]);
+        assert_true(poster->completed[i]);
     }
     (void)sem_destroy(&poster->begun);
     test_free(poster);
@@ -363,9 +363,9 @@ static void every_accepted_write_is_answered_when_a_member_stops(void **state)
 static void a_member_that_cannot_start_leaves_nothing_behind(void **state)
 {
     struct world *world = *state;
-    assert_int_equal(make_member(world, 0), TT_OK); /* binds the port */
+    assert_int_equal(create_member(world, 0), TT_OK); /* binds the port */
     world->ports[1] = world->ports[0];
-    assert_int_not_equal(make_member(world, 1), TT_OK);
+    assert_int_not_equal(create_member(world, 1), TT_OK);
     assert_null(world->replicas[1]);
     tt_replica_free(TT_TAKE(world->replicas[0])); /* never started */
 }
@@ -373,13 +373,13 @@ static void a_member_that_cannot_start_leaves_nothing_behind(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_member_that_joins_late_gets_a_snapshot_of_many_pieces,
+        cmocka_unit_test_setup_teardown(late_member_receives_a_multi_chunk_snapshot,
                                         world_up, world_down),
         cmocka_unit_test_setup_teardown(a_member_stops_while_its_snapshot_is_written, world_up,
                                         world_down),
         cmocka_unit_test_setup_teardown(a_member_that_cannot_start_leaves_nothing_behind, world_up,
                                         world_down),
-        cmocka_unit_test_setup_teardown(every_accepted_write_is_answered_when_a_member_stops,
+        cmocka_unit_test_setup_teardown(accepted_writes_complete_when_a_member_stops,
                                         world_up, world_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,7 +13,7 @@
 static inline void world_show_row(struct world *world, struct tt_str key)
 {
     struct tt_str uid;
-    for (size_t i = 0; tt_effect_about(key, &uid) && i < world->controller_count; i++) {
+    for (size_t i = 0; tt_effect_key_uid(key, &uid) && i < world->controller_count; i++) {
         struct tt_observer observer = {.queue = world->queues[i], .now_ms = world->now_ms};
         if (world->controllers[i]->observe_effect != NULL) {
             world->controllers[i]->observe_effect(world->controllers[i], uid, &observer);
@@ -32,18 +32,18 @@ static inline void world_show(struct world *world, const struct tt_change *chang
         }
         return;
     }
-    struct tt_reading reading = {.arena = world->scratch, .seal = world->seal};
+    struct tt_change_cache reading = {.arena = world->scratch, .seal = world->seal};
     struct tt_version *version = tt_store_version(world->store);
     for (size_t i = 0; i < world->controller_count; i++) {
         struct tt_observer observer = {.queue = world->queues[i],
-                                       .reading = &reading,
+                                       .change_cache = &reading,
                                        .version = version,
                                        .now_ms = world->now_ms,
                                        .wall_ms = world->now_ms};
         tt_controller_observe(world->controllers[i], change, &ref, &observer);
         assert_false(observer.overflow);
     }
-    tt_reading_end(&reading);
+    tt_change_cache_clear(&reading);
     tt_version_unref(version);
 }
 
@@ -80,7 +80,7 @@ static inline bool world_step(struct world *world, size_t i)
     }
     struct tt_pass *pass = world_pass_for(world, i, key);
     int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
-    if (r == TT_EFORBIDDEN && pass->ns_is_ending) { /* as in the engine: deleted with its namespace */
+    if (r == TT_EFORBIDDEN && pass->ns_is_terminating) { /* as in the engine: deleted with its namespace */
         tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
         tt_pass_free(pass);
         return true;
@@ -135,7 +135,7 @@ static inline uint64_t world_assert_idle(struct world *world, size_t i, struct t
 
 /* Asserts that no queued key of controller `i` has work. A key has work if the controller read an
  * object whose change did not wake it. Keys that are about to be requeued anyway are skipped. */
-static inline void world_assert_still(struct world *world, size_t i)
+static inline void world_assert_converged(struct world *world, size_t i)
 {
     struct tt_str key;
     while (tt_key_queue_take(world->queues[i], world->now_ms, &key)) {
@@ -180,7 +180,7 @@ static inline void world_settle(struct world *world)
         const char *key = world->controllers[i]->always_key;
         assert_true(key == NULL ||
                     tt_key_queue_add(world->queues[i], tt_str_c(key), world->now_ms));
-        world_assert_still(world, i);
+        world_assert_converged(world, i);
     }
 }
 

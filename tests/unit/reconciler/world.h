@@ -38,7 +38,7 @@ struct world {
     struct tt_history_cursor cursor;
     struct tt_arena *scratch;
     size_t passes;       /* since the last settle began */
-    struct tt_buf notes; /* Events of all passes, one "Kind/name Type Reason message\n" line each. */
+    struct tt_buf events; /* Events of all passes, one "Kind/name Type Reason message\n" line each. */
 };
 
 static inline uint64_t world_ns(void *ctx)
@@ -59,7 +59,7 @@ static inline struct world *world_new(void)
     world->clock = (struct tt_clock){world_ns, world_wall, world};
     world->scratch = tt_arena_new(64 << 10, 16 << 20);
     world->cursor.next_revision = 1;
-    tt_buf_init(&world->notes, 1 << 20);
+    tt_buf_init(&world->events, 1 << 20);
     assert_int_equal(tt_registry_new(&world->registry, NULL), 0);
     return world;
 }
@@ -86,7 +86,7 @@ static inline void world_free(struct world *world)
         tt_map_free(world->soon[i]);
     }
     tt_arena_free(world->scratch);
-    tt_buf_fini(&world->notes);
+    tt_buf_fini(&world->events);
     tt_registry_free(world->registry);
     tt_store_free(world->store);
     tt_free(world);
@@ -103,9 +103,9 @@ static inline struct tt_pass *world_pass(struct world *world)
     return pass;
 }
 
-static inline bool world_noted(const struct world *world, const char *line)
+static inline bool world_has_event(const struct world *world, const char *line)
 {
-    return tt_str_find_str(tt_buf_view(&world->notes), tt_str_c(line)) >= 0;
+    return tt_str_find_str(tt_buf_view(&world->events), tt_str_c(line)) >= 0;
 }
 
 static inline void world_apply(struct world *world, const struct tt_pass *pass)
@@ -125,8 +125,8 @@ static inline void world_apply(struct world *world, const struct tt_pass *pass)
 static inline void world_commit(struct world *world, struct tt_pass *pass)
 {
     for (size_t i = 0; i < pass->event_count; i++) {
-        const struct tt_event_note *note = &pass->events[i];
-        tt_buf_printf(&world->notes, "%.*s/%.*s %s %s %.*s\n", TT_STR_ARG(note->kind),
+        const struct tt_event_occurrence *note = &pass->events[i];
+        tt_buf_printf(&world->events, "%.*s/%.*s %s %s %.*s\n", TT_STR_ARG(note->kind),
                       TT_STR_ARG(note->name), note->warning ? "Warning" : "Normal", note->reason,
                       TT_STR_ARG(note->message));
     }
@@ -145,7 +145,7 @@ static inline void world_create_in(struct world *world, const char *api_version,
     tt_err_init(&err);
     yyjson_mut_doc *doc;
     assert_int_equal(
-        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &err), 0);
+        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &err), 0);
     const struct tt_kind *type = tt_kinds_kind(pass->kinds, tt_str_c(api_version), tt_str_c(kind));
     assert_non_null(type);
     int r = tt_pass_create(pass, type, tt_str_c(ns), doc, &err);
@@ -165,9 +165,9 @@ static inline void world_create(struct world *world, const char *api_version, co
     (void)snprintf(key, sizeof key, "o/core/namespaces//%s", ns);
     (void)snprintf(text, sizeof text, "{\"metadata\":{\"name\":\"%s\"}}", ns);
     struct tt_version *version = tt_store_version(world->store);
-    bool is_there = ns[0] == '\0' || tt_version_get(version, tt_str_c(key)) != NULL;
+    bool ns_exists = ns[0] == '\0' || tt_version_get(version, tt_str_c(key)) != NULL;
     tt_version_unref(version);
-    if (!is_there) {
+    if (!ns_exists) {
         world_create_in(world, "v1", "Namespace", "", text);
     }
     world_create_in(world, api_version, kind, ns, json);

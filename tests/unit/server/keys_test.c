@@ -20,7 +20,7 @@ static int world_up(void **state)
 {
     struct world *world = test_calloc(1, sizeof *world);
     fixture_up(&world->fixture);
-    world->options.seal_passphrase = fixture_path(&world->fixture, "passphrase", world->passphrase);
+    world->options.encryption_passphrase = fixture_path(&world->fixture, "passphrase", world->passphrase);
     world->options.data_dir = fixture_path(&world->fixture, "data", world->data);
     world->options.initial_count = 1;
     (void)fixture_path(&world->fixture, "data/seal.salt", world->salt);
@@ -77,7 +77,7 @@ static void one_of_several_servers_wants_the_salt_of_all(void **state)
     world->options.initial_count = 0; /* --join, or a restart */
     assert_null(open_keys(world));
     assert_false(tt_path_exists(world->salt));
-    world->options.seal_salt = fixture_path(&world->fixture, "salt", world->path);
+    world->options.encryption_salt = fixture_path(&world->fixture, "salt", world->path);
     assert_null(open_keys(world));
     assert_int_equal(tt_seal_salt_create(world->path, NULL), 0);
     struct server_keys *keys = open_keys(world);
@@ -89,7 +89,7 @@ static void a_lost_salt_is_not_made_anew(void **state)
 {
     struct world *world = *state;
     assert_int_equal(
-        tt_dir_make(fixture_path(&world->fixture, "data/member", world->path), 0700, NULL), 0);
+        tt_dir_create(fixture_path(&world->fixture, "data/member", world->path), 0700, NULL), 0);
     assert_null(open_keys(world));
     assert_false(tt_path_exists(world->salt));
 }
@@ -132,25 +132,25 @@ static void a_server_notices_that_its_key_is_another_one(void **state)
     struct world *world = *state;
     struct store_fixture store;
     struct server_keys *first = open_keys(world);
-    world->options.seal_passphrase = NULL;
+    world->options.encryption_passphrase = NULL;
     struct server_keys *none = open_keys(world);
-    world->options.seal_key = fixture_path(&world->fixture, "root", world->path);
+    world->options.encryption_key = fixture_path(&world->fixture, "root", world->path);
     assert_int_equal(tt_seal_root_create(world->path, NULL), 0);
     struct server_keys *other = open_keys(world);
     bool any = true;
     uint64_t missing = 0;
     store_fixture_init(&store);
     TT_AUTO(tt_version) empty = tt_store_version(store.store);
-    assert_true(server_keys_fit(other, empty, &any, &missing));
+    assert_true(server_keys_match(other, empty, &any, &missing));
     assert_false(any);
     put_secret(world, &store, first);
     TT_AUTO(tt_version) full = tt_store_version(store.store);
-    assert_true(server_keys_fit(first, full, &any, &missing));
+    assert_true(server_keys_match(first, full, &any, &missing));
     assert_true(any);
     assert_int_equal(missing, 0);
-    assert_false(server_keys_fit(other, full, &any, &missing));
+    assert_false(server_keys_match(other, full, &any, &missing));
     assert_int_not_equal(missing, 0);
-    assert_false(server_keys_fit(none, full, &any, &missing));
+    assert_false(server_keys_match(none, full, &any, &missing));
     tt_version_unref(TT_TAKE(full));
     tt_version_unref(TT_TAKE(empty));
     store_fixture_fini(&store);
@@ -172,12 +172,12 @@ static void former_option_names_are_accepted(void **state)
                     (char[]){"--seal-passphrase=p"},
                     (char[]){"--seal-salt=s"}};
     assert_int_equal(server_options_parse(8, argv, &options, NULL), TT_OK);
-    assert_string_equal(options.pod_range, "10.1.0.0/16");
-    assert_string_equal(options.seal_passphrase, "p");
-    assert_string_equal(options.seal_salt, "s");
+    assert_string_equal(options.pod_network_cidr, "10.1.0.0/16");
+    assert_string_equal(options.encryption_passphrase, "p");
+    assert_string_equal(options.encryption_salt, "s");
     argv[6] = (char[]){"--seal-key=r"};
     assert_int_equal(server_options_parse(7, argv, &options, NULL), TT_OK);
-    assert_string_equal(options.seal_key, "r");
+    assert_string_equal(options.encryption_key, "r");
 }
 
 static void two_root_keys_are_refused(void **state)

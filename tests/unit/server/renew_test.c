@@ -69,7 +69,7 @@ static int renew_at(const struct world *world, uint64_t wall_ms, bool *ret_renew
 {
     struct tt_err err;
     tt_err_init(&err);
-    const struct server_renew_basis basis = {.tls = world->tls, .wall_ms = wall_ms};
+    const struct server_renew_input basis = {.tls = world->tls, .wall_ms = wall_ms};
     uint64_t look_every_ms = 0;
     int r = server_renew_if_due(&world->options, &basis, ret_renewed, &look_every_ms, &err);
     assert_int_equal(look_every_ms, 60000);

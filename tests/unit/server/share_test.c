@@ -16,9 +16,9 @@ static void shares_of_all_threads_stay_within_the_total(void **state)
         for (size_t j = 0; j < sizeof descriptors / sizeof descriptors[0]; j++) {
             const struct server_share all = server_share(descriptors[j], threads[i]);
             const struct tt_http_limits share = all.http;
-            uint64_t connections = share.connections_max + share.strangers_max + all.tunnels_max;
+            uint64_t connections = share.connections_max + share.unauth_max + all.tunnels_max;
             assert_true(connections * threads[i] < descriptors[j]);
-            assert_in_range(share.strangers_max * threads[i], 800, 2048);
+            assert_in_range(share.unauth_max * threads[i], 800, 2048);
             assert_true(share.body_bytes_max * threads[i] <= (size_t)1 << 30);
         }
     }
@@ -28,7 +28,7 @@ static void few_descriptors_still_let_somebody_in(void **state)
 {
     (void)state;
     const struct server_share share = server_share(64, 2);
-    assert_true(share.http.connections_max > 0 && share.http.strangers_max > 0 &&
+    assert_true(share.http.connections_max > 0 && share.http.unauth_max > 0 &&
                 share.tunnels_max > 0);
 }
 

@@ -280,7 +280,7 @@ static void a_leap_expires_all_that_was_seen_before_and_forgets(void **state)
     (void)test_put(f->store, &f->index, TT_STR("u"), TT_STR("x"));
     tt_store_publish(f->store);
     TT_AUTO(tt_version) before = tt_store_version(f->store);
-    const struct tt_leap leap = {.by = 1000, .at_least = 5000, .forget = TT_STR("t/")};
+    const struct tt_leap leap = {.by = 1000, .at_least = 5000, .delete_prefix = TT_STR("t/")};
     (void)test_apply(f->store, &f->index, tt_command_leap(&leap), 0);
     assert_int_equal(test_put(f->store, &f->index, TT_STR("b"), TT_STR("2")).revision_first, 5001);
     const struct tt_leap again = {.by = 1000, .at_least = 5000};

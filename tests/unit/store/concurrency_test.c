@@ -174,7 +174,7 @@ static void readers_see_consistent_versions_while_the_writer_goes_on(void **stat
 {
     (void)state;
     uint64_t seed = test_seed("readers_see_consistent_versions");
-    struct shared shared = {.store = tt_store_new(), .reclaimer = {.hand_over = hand_over}};
+    struct shared shared = {.store = tt_store_new(), .reclaimer = {.offload = hand_over}};
     struct reader readers[READERS] = {0};
     struct tt_rng rng;
     pthread_t pool;

@@ -113,7 +113,7 @@ static void cold_store_open(struct cold_store *cold)
     cold->pool = tt_pool_new(1, 0, 64);
     const struct tt_cold_config config = {.dir = cold->dir, .pool = cold->pool};
     cold->reclaimer = (struct tt_store_reclaimer){
-        .hand_over = reclaim_here, .cold = tt_cold_new(&config), .is_cold = is_of_a_pod};
+        .offload = reclaim_here, .cold = tt_cold_new(&config), .is_cold = is_of_a_pod};
     cold->store = tt_store_new();
     tt_store_reclaim_with(cold->store, &cold->reclaimer);
 }

@@ -33,7 +33,7 @@ static size_t write_row(struct tt_store *store, uint64_t *index, const struct ro
     const struct tt_txn txn = {.compares = &compare, .compare_count = 1, .ops = &op, .op_count = 1};
     if (is_short) {
         TT_AUTO(tt_version) version = tt_store_version(store);
-        tt_txn_op_shorten(&op, &compare, version);
+        tt_txn_op_to_edit(&op, &compare, version);
     }
     struct tt_bytes *command = test_encode(&txn);
     size_t size = command->size;

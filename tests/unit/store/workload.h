@@ -110,7 +110,7 @@ static inline struct tt_bytes *workload_command(struct workload *w,
         command = tt_command_compact(compacted + tt_rng_below(&w->rng, revision - compacted + 2));
     } else if (roll == 3) {
         const struct tt_leap leap = {.by = tt_rng_below(&w->rng, 1000),
-                                     .forget =
+                                     .delete_prefix =
                                          tt_rng_chance(&w->rng, 0.5) ? TT_STR("k/1") : TT_STR_NONE};
         command = tt_command_leap(&leap);
     } else {

@@ -14,7 +14,7 @@
 
 struct fixture {
     char directory[64];
-    struct attachments *book;
+    struct attachments *attachments;
     struct tt_arena *arena;
 };
 
@@ -24,9 +24,9 @@ static int set_up(void **state)
     struct tt_cidr range;
     (void)snprintf(fixture->directory, sizeof fixture->directory, "/tmp/tutti-book-XXXXXX");
     assert_non_null(mkdtemp(fixture->directory));
-    assert_int_equal(attachments_new(fixture->directory, &fixture->book, NULL), 0);
+    assert_int_equal(attachments_new(fixture->directory, &fixture->attachments, NULL), 0);
     assert_true(tt_cidr_parse(TT_STR("10.244.3.0/29"), &range));
-    attachments_set_range(fixture->book, range);
+    attachments_set_range(fixture->attachments, range);
     fixture->arena = tt_arena_new(4096, 1 << 20);
     *state = fixture;
     return 0;
@@ -35,7 +35,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
-    attachments_free(fixture->book);
+    attachments_free(fixture->attachments);
     tt_arena_free(fixture->arena);
     assert_int_equal(tt_dir_remove_tree(fixture->directory, NULL), 0);
     tt_free(fixture);
@@ -48,13 +48,13 @@ static int add(struct fixture *fixture, const char *sandbox, const char *ports, 
     yyjson_doc *doc = NULL;
     assert_int_equal(tt_json_read(fixture->arena, tt_str_c(ports), &doc, NULL), 0);
     const struct attachment_pod pod = {TT_STR("default/web"), TT_STR("")};
-    int r = attachments_add(fixture->book, tt_str_c(sandbox), &pod, yyjson_doc_get_root(doc),
+    int r = attachments_add(fixture->attachments, tt_str_c(sandbox), &pod, yyjson_doc_get_root(doc),
                             &entry, NULL);
     *address = r == 0 ? entry->address : 0;
     return r;
 }
 
-static void addresses_go_round_until_none_is_left(void **state)
+static void addresses_are_allocated_until_exhausted(void **state)
 {
     struct fixture *fixture = *state;
     static const char *const names[] = {"a", "b", "c", "d", "e"};
@@ -66,12 +66,12 @@ static void addresses_go_round_until_none_is_left(void **state)
     assert_int_equal(add(fixture, "f", "[]", &address), TT_EBUSY);
     assert_int_equal(add(fixture, "c", "[]", &address), 0);
     assert_int_equal(address, 0x0af40304); /* its existing address */
-    attachments_remove(fixture->book, TT_STR("b"));
+    attachments_remove(fixture->attachments, TT_STR("b"));
     assert_int_equal(add(fixture, "f", "[]", &address), 0);
     assert_int_equal(address, 0x0af40303);
 }
 
-static void a_port_of_the_node_leads_to_one_pod(void **state)
+static void host_port_maps_to_one_pod(void **state)
 {
     struct fixture *fixture = *state;
     static const char web[] = "[{\"hostPort\":8080,\"containerPort\":80,\"protocol\":\"tcp\"}]";
@@ -83,7 +83,7 @@ static void a_port_of_the_node_leads_to_one_pod(void **state)
     assert_int_equal(add(fixture, "b", web, &address), TT_EEXISTS);
     assert_int_equal(add(fixture, "b", one, &address), TT_EEXISTS);
     assert_int_equal(add(fixture, "b", dns, &address), 0);
-    attachments_remove(fixture->book, TT_STR("a"));
+    attachments_remove(fixture->attachments, TT_STR("a"));
     assert_int_equal(add(fixture, "c", one, &address), 0);
 }
 
@@ -93,12 +93,12 @@ static void an_address_without_a_link_is_free_after_a_restart(void **state)
     uint32_t address;
     size_t cursor = 0;
     assert_int_equal(add(fixture, "a", "[]", &address), 0);
-    attachments_free(fixture->book);
-    assert_int_equal(attachments_new(fixture->directory, &fixture->book, NULL), 0);
-    assert_null(attachments_next(fixture->book, &cursor));
+    attachments_free(fixture->attachments);
+    assert_int_equal(attachments_new(fixture->directory, &fixture->attachments, NULL), 0);
+    assert_null(attachments_next(fixture->attachments, &cursor));
 }
 
-static void ids_are_no_paths(void **state)
+static void invalid_sandbox_ids_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
     uint32_t address;
@@ -109,11 +109,11 @@ static void ids_are_no_paths(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(addresses_go_round_until_none_is_left, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_port_of_the_node_leads_to_one_pod, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(addresses_are_allocated_until_exhausted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(host_port_maps_to_one_pod, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_address_without_a_link_is_free_after_a_restart, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(ids_are_no_paths, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(invalid_sandbox_ids_are_rejected, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

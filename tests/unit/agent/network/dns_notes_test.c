@@ -9,47 +9,47 @@
 #include "agent/network/dns_notes.h"
 #include "base/mem.h"
 
-static struct dns_note *ask(struct dns_notes *notes, uint32_t who, uint64_t until_ms)
+static struct dns_forward *add_query(struct dns_pending *notes, uint32_t client_ip, uint64_t until_ms)
 {
-    const struct sockaddr_in asker = {.sin_addr = {who}};
-    struct dns_note *note = dns_notes_place(notes, &asker);
-    *note = (struct dns_note){.until_ms = until_ms, .asker = asker};
+    const struct sockaddr_in client = {.sin_addr = {client_ip}};
+    struct dns_forward *note = dns_pending_alloc(notes, &client);
+    *note = (struct dns_forward){.until_ms = until_ms, .client = client};
     return note;
 }
 
-static size_t count_of(const struct dns_notes *notes, uint32_t who)
+static size_t count_of(const struct dns_pending *notes, uint32_t client_ip)
 {
     size_t count = 0;
-    for (size_t i = 0; i < DNS_NOTES_MAX; i++) {
-        count += notes->all[i].until_ms != 0 && notes->all[i].asker.sin_addr.s_addr == who;
+    for (size_t i = 0; i < DNS_PENDING_MAX; i++) {
+        count += notes->all[i].until_ms != 0 && notes->all[i].client.sin_addr.s_addr == client_ip;
     }
     return count;
 }
 
-static void one_pod_asks_at_its_own_expense(void **state)
+static void flooding_pod_evicts_only_its_own_queries(void **state)
 {
-    struct dns_notes *notes = TT_NEW(struct dns_notes);
+    struct dns_pending *notes = TT_NEW(struct dns_pending);
     (void)state;
-    const struct dns_note *other = ask(notes, 7, 1);
+    const struct dns_forward *other = add_query(notes, 7, 1);
     for (uint64_t i = 0; i < 5000; i++) {
-        (void)ask(notes, 1, 10 + i);
+        (void)add_query(notes, 1, 10 + i);
     }
-    assert_int_equal(count_of(notes, 1), DNS_NOTES_ASKER_MAX);
-    assert_int_equal(other->asker.sin_addr.s_addr, 7);
-    const struct dns_note *oldest = ask(notes, 1, 9000);
+    assert_int_equal(count_of(notes, 1), DNS_PENDING_CLIENT_MAX);
+    assert_int_equal(other->client.sin_addr.s_addr, 7);
+    const struct dns_forward *oldest = add_query(notes, 1, 9000);
     assert_int_equal(oldest->until_ms, 9000); /* replaces the same client's oldest query */
-    assert_int_equal(count_of(notes, 1), DNS_NOTES_ASKER_MAX);
+    assert_int_equal(count_of(notes, 1), DNS_PENDING_CLIENT_MAX);
     tt_free(notes);
 }
 
-static void when_all_is_taken_a_newcomer_still_asks(void **state)
+static void full_table_admits_new_client(void **state)
 {
-    struct dns_notes *notes = TT_NEW(struct dns_notes);
+    struct dns_pending *notes = TT_NEW(struct dns_pending);
     (void)state;
-    for (uint32_t i = 0; i < 4 * DNS_NOTES_MAX; i++) {
-        (void)ask(notes, 1 + i % 5, 10 + i);
+    for (uint32_t i = 0; i < 4 * DNS_PENDING_MAX; i++) {
+        (void)add_query(notes, 1 + i % 5, 10 + i);
     }
-    assert_int_equal(ask(notes, 99, 9)->asker.sin_addr.s_addr, 99);
+    assert_int_equal(add_query(notes, 99, 9)->client.sin_addr.s_addr, 99);
     assert_int_equal(count_of(notes, 99), 1);
     tt_free(notes);
 }
@@ -57,8 +57,8 @@ static void when_all_is_taken_a_newcomer_still_asks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_pod_asks_at_its_own_expense),
-        cmocka_unit_test(when_all_is_taken_a_newcomer_still_asks),
+        cmocka_unit_test(flooding_pod_evicts_only_its_own_queries),
+        cmocka_unit_test(full_table_admits_new_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

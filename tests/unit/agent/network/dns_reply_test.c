@@ -80,31 +80,31 @@ static void assert_record(const struct fixture *fixture, ldns_rr_type type, cons
     assert_int_equal(ldns_pkt2wire(&bytes, query, &size), LDNS_STATUS_OK);
     enum dns_outcome outcome =
         dns_reply(fixture->services, tt_str((const char *)bytes, size), 512, &out);
-    if (outcome == DNS_ANSWERED) {
-        ldns_pkt *answer = NULL;
-        assert_int_equal(ldns_wire2pkt(&answer, (const uint8_t *)out.ptr, out.len), LDNS_STATUS_OK);
-        tt_buf_printf(&text, "%d", (int)ldns_pkt_get_rcode(answer));
-        for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_answer(answer)); i++) {
-            const ldns_rr *record = ldns_rr_list_rr(ldns_pkt_answer(answer), i);
+    if (outcome == DNS_RESOLVED) {
+        ldns_pkt *response = NULL;
+        assert_int_equal(ldns_wire2pkt(&response, (const uint8_t *)out.ptr, out.len), LDNS_STATUS_OK);
+        tt_buf_printf(&text, "%d", (int)ldns_pkt_get_rcode(response));
+        for (size_t i = 0; i < ldns_rr_list_rr_count(ldns_pkt_answer(response)); i++) {
+            const ldns_rr *record = ldns_rr_list_rr(ldns_pkt_answer(response), i);
             char *data = ldns_rdf2str(ldns_rr_rdf(record, ldns_rr_rd_count(record) - 1));
             tt_buf_printf(&text, " %s", data);
             LDNS_FREE(data);
         }
-        ldns_pkt_free(answer);
+        ldns_pkt_free(response);
     } else {
-        tt_buf_c(&text, outcome == DNS_FOREIGN ? "foreign" : "ignored");
+        tt_buf_c(&text, outcome == DNS_EXTERNAL ? "foreign" : "ignored");
     }
     LDNS_FREE(bytes);
     ldns_pkt_free(query);
     assert_string_equal(text.ptr, expected);
 }
 
-static void assert_answer(const struct fixture *fixture, const char *name, const char *expected)
+static void assert_a_record(const struct fixture *fixture, const char *name, const char *expected)
 {
     assert_record(fixture, LDNS_RR_TYPE_A, name, expected);
 }
 
-static void ports_and_addresses_have_names(void **state)
+static void srv_and_ptr_records_resolve(void **state)
 {
     const struct fixture *fixture = *state;
     assert_record(fixture, LDNS_RR_TYPE_SRV, "_http._tcp.web.shop.svc.cluster.local.",
@@ -119,39 +119,39 @@ static void ports_and_addresses_have_names(void **state)
     assert_record(fixture, LDNS_RR_TYPE_PTR, "1.2.0.192.in-addr.arpa.", "foreign");
 }
 
-static void names_stand_for_services_and_their_pods(void **state)
+static void service_and_pod_names_resolve(void **state)
 {
     const struct fixture *fixture = *state;
-    assert_answer(fixture, "web.shop.svc.cluster.local.", "0 10.96.1.2");
-    assert_answer(fixture, "WEB.Shop.svc.Cluster.local.", "0 10.96.1.2");
-    assert_answer(fixture, "db-1.db.shop.svc.cluster.local.", "0 10.244.1.2");
-    assert_answer(fixture, "10-244-7-9.shop.pod.cluster.local.", "0 10.244.7.9");
-    assert_answer(fixture, "kubernetes.default.svc.cluster.local.", "0 10.96.0.1");
+    assert_a_record(fixture, "web.shop.svc.cluster.local.", "0 10.96.1.2");
+    assert_a_record(fixture, "WEB.Shop.svc.Cluster.local.", "0 10.96.1.2");
+    assert_a_record(fixture, "db-1.db.shop.svc.cluster.local.", "0 10.244.1.2");
+    assert_a_record(fixture, "10-244-7-9.shop.pod.cluster.local.", "0 10.244.7.9");
+    assert_a_record(fixture, "kubernetes.default.svc.cluster.local.", "0 10.96.0.1");
 }
 
-static void what_nobody_has_does_not_exist(void **state)
+static void unknown_names_return_nxdomain(void **state)
 {
     const struct fixture *fixture = *state;
-    assert_answer(fixture, "web.other.svc.cluster.local.", "3");
-    assert_answer(fixture, "evil.db.shop.svc.cluster.local.", "3");
-    assert_answer(fixture, "a.b.c.d.e.f.g.h.i.cluster.local.", "3");
-    assert_answer(fixture, "300-1-1-1.shop.pod.cluster.local.", "3");
-    assert_answer(fixture, "cluster.local.", "0");
+    assert_a_record(fixture, "web.other.svc.cluster.local.", "3");
+    assert_a_record(fixture, "evil.db.shop.svc.cluster.local.", "3");
+    assert_a_record(fixture, "a.b.c.d.e.f.g.h.i.cluster.local.", "3");
+    assert_a_record(fixture, "300-1-1-1.shop.pod.cluster.local.", "3");
+    assert_a_record(fixture, "cluster.local.", "0");
 }
 
-static void others_are_asked_for_other_names(void **state)
+static void external_names_are_forwarded(void **state)
 {
     const struct fixture *fixture = *state;
-    assert_answer(fixture, "example.org.", "foreign");
-    assert_answer(fixture, "notcluster.local.", "foreign");
-    assert_answer(fixture, ".", "foreign");
+    assert_a_record(fixture, "example.org.", "foreign");
+    assert_a_record(fixture, "notcluster.local.", "foreign");
+    assert_a_record(fixture, ".", "foreign");
 }
 
 /* Clients do not follow a CNAME themselves. */
-static void an_alias_comes_with_what_it_stands_for(void **state)
+static void cname_response_includes_target(void **state)
 {
     const struct fixture *fixture = *state;
-    assert_answer(fixture, "inner.shop.svc.cluster.local.",
+    assert_a_record(fixture, "inner.shop.svc.cluster.local.",
                   "0 web.shop.svc.cluster.local. 10.96.1.2");
     assert_record(fixture, LDNS_RR_TYPE_CNAME, "outer.shop.svc.cluster.local.",
                   "0 www.example.org.");
@@ -161,26 +161,26 @@ static void an_alias_comes_with_what_it_stands_for(void **state)
                                 "\x04ring\x04shop\x03svc\x07"
                                 "cluster\x05local\x00"
                                 "\x00\x01\x00\x01");
-    assert_int_equal(dns_reply(fixture->services, ring, 512, &out), DNS_ANSWERED); /* a CNAME loop terminates */
+    assert_int_equal(dns_reply(fixture->services, ring, 512, &out), DNS_RESOLVED); /* a CNAME loop terminates */
 }
 
-static void others_are_asked_what_an_alias_stands_for(void **state)
+static void external_cname_target_is_resolved_upstream(void **state)
 {
     const struct fixture *fixture = *state;
-    TT_AUTO_BUF struct tt_buf asked;
+    TT_AUTO_BUF struct tt_buf forwarded;
     TT_AUTO_BUF struct tt_buf out;
     ldns_pkt *packet = NULL;
     ldns_rr *record = NULL;
     uint8_t *bytes = NULL;
     size_t size = 0;
-    tt_buf_init(&asked, 4096);
+    tt_buf_init(&forwarded, 4096);
     tt_buf_init(&out, 4096);
     struct tt_str query = TT_STR("\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00"
                                  "\x05outer\x04shop\x03svc\x07"
                                  "cluster\x05local\x00"
                                  "\x00\x01\x00\x01");
-    assert_int_equal(dns_reply(fixture->services, query, 512, &asked), DNS_ALIAS);
-    assert_int_equal(ldns_wire2pkt(&packet, (const uint8_t *)asked.ptr, asked.len), 0);
+    assert_int_equal(dns_reply(fixture->services, query, 512, &forwarded), DNS_ALIAS);
+    assert_int_equal(ldns_wire2pkt(&packet, (const uint8_t *)forwarded.ptr, forwarded.len), 0);
     assert_int_equal(
         ldns_rr_new_frm_str(&record, "www.example.org. 60 IN A 192.0.2.7", 60, NULL, NULL), 0);
     ldns_pkt_set_qr(packet, true);
@@ -188,7 +188,7 @@ static void others_are_asked_what_an_alias_stands_for(void **state)
     assert_int_equal(ldns_pkt2wire(&bytes, packet, &size), 0);
     ldns_pkt_free(packet);
     assert_int_equal(dns_reply_alias(query, tt_str((const char *)bytes, size), 512, &out),
-                     DNS_ANSWERED);
+                     DNS_RESOLVED);
     LDNS_FREE(bytes);
     assert_int_equal(ldns_wire2pkt(&packet, (const uint8_t *)out.ptr, out.len), 0);
     assert_int_equal(ldns_pkt_id(packet), 0x1234);
@@ -199,7 +199,7 @@ static void others_are_asked_what_an_alias_stands_for(void **state)
     ldns_pkt_free(packet);
 }
 
-static void what_is_no_query_is_ignored(void **state)
+static void malformed_query_is_ignored(void **state)
 {
     const struct fixture *fixture = *state;
     TT_AUTO_BUF struct tt_buf out;
@@ -213,14 +213,14 @@ static void what_is_no_query_is_ignored(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(ports_and_addresses_have_names, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(names_stand_for_services_and_their_pods, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_nobody_has_does_not_exist, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(others_are_asked_for_other_names, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_alias_comes_with_what_it_stands_for, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(others_are_asked_what_an_alias_stands_for, set_up,
+        cmocka_unit_test_setup_teardown(srv_and_ptr_records_resolve, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(service_and_pod_names_resolve, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(unknown_names_return_nxdomain, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(external_names_are_forwarded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(cname_response_includes_target, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(external_cname_target_is_resolved_upstream, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(what_is_no_query_is_ignored, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(malformed_query_is_ignored, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,14 +12,14 @@
 #include "agent/network/dns_stream.h"
 #include "base/clock.h"
 
-enum { UPSTREAMS_MAX = 8, READ_SIZE = 4096, WAIT_MS = 20000, ASKER_MAX = 64, HEADER = 12 };
+enum { UPSTREAMS_MAX = 8, READ_SIZE = 4096, WAIT_MS = 20000, PER_CLIENT_MAX = 64, HEADER = 12 };
 
 /* A node's name server and its upstream for external names. The upstream echoes its input. */
-struct street {
+struct harness {
     struct tt_loop *loop;
     struct services *services;
     struct dns_stream stream;
-    struct sockaddr_in address, elsewhere;
+    struct sockaddr_in address, upstream_address;
     int listener;
     int upstreams[UPSTREAMS_MAX];
     size_t upstream_count;
@@ -27,78 +27,78 @@ struct street {
 
 static bool upstream(void *ctx, struct sockaddr_in *ret_address)
 {
-    const struct street *street = ctx;
-    *ret_address = street->elsewhere;
+    const struct harness *harness = ctx;
+    *ret_address = harness->upstream_address;
     return true;
 }
 
 static int set_up(void **state)
 {
-    struct street *street = TT_NEW(struct street);
+    struct harness *harness = TT_NEW(struct harness);
     const struct tt_loop_config config = {.name = "names", .mailbox_max = 8};
     const struct sockaddr_in any = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t size = sizeof any;
     int length = sizeof any;
-    street->loop = tt_loop_new(&config, NULL);
-    street->services = services_new();
-    street->listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    assert_int_equal(bind(street->listener, (const struct sockaddr *)&any, size), 0);
-    assert_int_equal(listen(street->listener, UPSTREAMS_MAX), 0);
-    assert_int_equal(getsockname(street->listener, (struct sockaddr *)&street->elsewhere, &size),
+    harness->loop = tt_loop_new(&config, NULL);
+    harness->services = services_new();
+    harness->listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    assert_int_equal(bind(harness->listener, (const struct sockaddr *)&any, size), 0);
+    assert_int_equal(listen(harness->listener, UPSTREAMS_MAX), 0);
+    assert_int_equal(getsockname(harness->listener, (struct sockaddr *)&harness->upstream_address, &size),
                      0);
-    street->stream =
-        (struct dns_stream){.services = street->services, .upstream = upstream, .ctx = street};
-    assert_int_equal(dns_stream_start(&street->stream, street->loop, &any, NULL), TT_OK);
+    harness->stream =
+        (struct dns_stream){.services = harness->services, .upstream = upstream, .ctx = harness};
+    assert_int_equal(dns_stream_start(&harness->stream, harness->loop, &any, NULL), TT_OK);
     assert_int_equal(
-        uv_tcp_getsockname(&street->stream.listener, (struct sockaddr *)&street->address, &length),
+        uv_tcp_getsockname(&harness->stream.listener, (struct sockaddr *)&harness->address, &length),
         0);
-    *state = street;
+    *state = harness;
     return 0;
 }
 
 /* Runs one iteration of the event loop and of the upstream server. */
-static void turn(struct street *street)
+static void run_once(struct harness *harness)
 {
-    (void)uv_run(tt_loop_uv(street->loop), UV_RUN_NOWAIT);
-    int fd = street->upstream_count < UPSTREAMS_MAX ? accept(street->listener, NULL, NULL) : -1;
+    (void)uv_run(tt_loop_uv(harness->loop), UV_RUN_NOWAIT);
+    int fd = harness->upstream_count < UPSTREAMS_MAX ? accept(harness->listener, NULL, NULL) : -1;
     if (fd >= 0) {
-        street->upstreams[street->upstream_count++] = fd;
+        harness->upstreams[harness->upstream_count++] = fd;
     }
-    for (size_t i = 0; i < street->upstream_count; i++) {
+    for (size_t i = 0; i < harness->upstream_count; i++) {
         char bytes[READ_SIZE];
-        ssize_t size = recv(street->upstreams[i], bytes, sizeof bytes, MSG_DONTWAIT);
+        ssize_t size = recv(harness->upstreams[i], bytes, sizeof bytes, MSG_DONTWAIT);
         if (size > 0) {
-            assert_int_equal(send(street->upstreams[i], bytes, (size_t)size, MSG_NOSIGNAL), size);
+            assert_int_equal(send(harness->upstreams[i], bytes, (size_t)size, MSG_NOSIGNAL), size);
         }
     }
 }
 
 static int tear_down(void **state)
 {
-    struct street *street = *state;
-    dns_stream_close(&street->stream, NULL);
-    tt_loop_free(street->loop); /* waits until all handles are closed */
-    for (size_t i = 0; i < street->upstream_count; i++) {
-        (void)close(street->upstreams[i]);
+    struct harness *harness = *state;
+    dns_stream_close(&harness->stream, NULL);
+    tt_loop_free(harness->loop); /* waits until all handles are closed */
+    for (size_t i = 0; i < harness->upstream_count; i++) {
+        (void)close(harness->upstreams[i]);
     }
-    (void)close(street->listener);
-    services_free(street->services);
-    tt_free(street);
+    (void)close(harness->listener);
+    services_free(harness->services);
+    tt_free(harness);
     return 0;
 }
 
-static int connect_from(const struct street *street, uint32_t address)
+static int connect_from(const struct harness *harness, uint32_t address)
 {
     const struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr = {htonl(address)}};
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(fd, (const struct sockaddr *)&own, sizeof own), 0);
-    assert_int_equal(connect(fd, (const struct sockaddr *)&street->address, sizeof street->address),
+    assert_int_equal(connect(fd, (const struct sockaddr *)&harness->address, sizeof harness->address),
                      0);
     return fd;
 }
 
 /* Appends a length-prefixed A query for `name`. */
-static void put_question(struct tt_buf *out, uint8_t id, const char *name)
+static void put_query(struct tt_buf *out, uint8_t id, const char *name)
 {
     struct tt_str rest = tt_str_c(name), label;
     static const char head[] = {0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0};
@@ -116,19 +116,19 @@ static void put_question(struct tt_buf *out, uint8_t id, const char *name)
     tt_buf_append(out, tail, sizeof tail);
 }
 
-static void questions_that_come_together_are_answered_in_turn(void **state)
+static void pipelined_queries_get_responses_in_order(void **state)
 {
     static const char *const names[] = {"web.shop.svc.cluster.local", "elsewhere.example",
                                         "db.shop.svc.cluster.local", "other.example",
                                         "third.example"};
     enum { COUNT = sizeof names / sizeof names[0] };
-    struct street *street = *state;
+    struct harness *harness = *state;
     uint64_t end_ms = tt_clock_ms(tt_clock_real()) + WAIT_MS;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, READ_SIZE);
-    int fd = connect_from(street, INADDR_LOOPBACK);
+    int fd = connect_from(harness, INADDR_LOOPBACK);
     for (uint8_t i = 0; i < COUNT; i++) {
-        put_question(&text, (uint8_t)(i + 1), names[i]);
+        put_query(&text, (uint8_t)(i + 1), names[i]);
     }
     assert_int_equal(send(fd, text.ptr, text.len, 0), text.len);
     tt_buf_reset(&text);
@@ -136,7 +136,7 @@ static void questions_that_come_together_are_answered_in_turn(void **state)
         size_t size = SIZE_MAX;
         while (text.len < 2 || text.len < (size = (uint8_t)text.ptr[1]) + 2) {
             char bytes[READ_SIZE];
-            turn(street);
+            run_once(harness);
             ssize_t more = recv(fd, bytes, sizeof bytes, MSG_DONTWAIT);
             assert_int_not_equal(more, 0);
             tt_buf_append(&text, bytes, more > 0 ? (size_t)more : 0);
@@ -149,24 +149,24 @@ static void questions_that_come_together_are_answered_in_turn(void **state)
     (void)close(fd);
 }
 
-static void one_pod_leaves_connections_for_others(void **state)
+static void connections_are_limited_per_pod(void **state)
 {
-    struct street *street = *state;
-    int fds[ASKER_MAX + 10];
-    int other = connect_from(street, INADDR_LOOPBACK + 1);
+    struct harness *harness = *state;
+    int fds[PER_CLIENT_MAX + 10];
+    int other = connect_from(harness, INADDR_LOOPBACK + 1);
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++) {
-        fds[i] = connect_from(street, INADDR_LOOPBACK);
-        while (street->stream.connection_count < (i < ASKER_MAX ? i + 2 : ASKER_MAX + 1)) {
-            turn(street);
+        fds[i] = connect_from(harness, INADDR_LOOPBACK);
+        while (harness->stream.connection_count < (i < PER_CLIENT_MAX ? i + 2 : PER_CLIENT_MAX + 1)) {
+            run_once(harness);
         }
     }
     struct pollfd first = {.fd = fds[0], .events = POLLIN};
     while (poll(&first, 1, 0) == 0) { /* the oldest connection is closed */
-        turn(street);
+        run_once(harness);
     }
-    assert_true(street->stream.connection_count <= ASKER_MAX + 1);
-    struct pollfd elses = {.fd = other, .events = POLLIN};
-    assert_int_equal(poll(&elses, 1, 0), 0); /* still open */
+    assert_true(harness->stream.connection_count <= PER_CLIENT_MAX + 1);
+    struct pollfd other_poll = {.fd = other, .events = POLLIN};
+    assert_int_equal(poll(&other_poll, 1, 0), 0); /* still open */
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++) {
         (void)close(fds[i]);
     }
@@ -176,9 +176,9 @@ static void one_pod_leaves_connections_for_others(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(questions_that_come_together_are_answered_in_turn, set_up,
+        cmocka_unit_test_setup_teardown(pipelined_queries_get_responses_in_order, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(one_pod_leaves_connections_for_others, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(connections_are_limited_per_pod, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

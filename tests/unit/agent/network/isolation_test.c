@@ -40,7 +40,7 @@ void ruleset_drop(struct ruleset *ruleset, const char *kind, struct tt_str name)
 
 struct fixture {
     char directory[64];
-    struct attachments *book;
+    struct attachments *attachments;
     struct isolation *isolation;
     struct ruleset rules;
     struct tt_arena *arena;
@@ -52,9 +52,9 @@ static int set_up(void **state)
     struct tt_cidr range;
     (void)snprintf(fixture->directory, sizeof fixture->directory, "/tmp/tutti-rules-XXXXXX");
     assert_non_null(mkdtemp(fixture->directory));
-    assert_int_equal(attachments_new(fixture->directory, &fixture->book, NULL), 0);
+    assert_int_equal(attachments_new(fixture->directory, &fixture->attachments, NULL), 0);
     assert_true(tt_cidr_parse(TT_STR("10.244.3.0/24"), &range));
-    attachments_set_range(fixture->book, range);
+    attachments_set_range(fixture->attachments, range);
     fixture->isolation = isolation_new();
     fixture->arena = tt_arena_new(4096, 1 << 24);
     tt_buf_init(&fixture->rules.add, 1 << 20);
@@ -67,7 +67,7 @@ static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
     isolation_free(fixture->isolation);
-    attachments_free(fixture->book);
+    attachments_free(fixture->attachments);
     tt_arena_free(fixture->arena);
     tt_buf_fini(&fixture->rules.add);
     tt_buf_fini(&fixture->rules.remove);
@@ -82,17 +82,17 @@ static const struct attachment *attach(struct fixture *fixture, const char *name
     char sandbox[64];
     const struct attachment_pod pod = {tt_str_c(name), tt_str_c(uid)};
     (void)snprintf(sandbox, sizeof sandbox, "s-%s", strchr(name, '/') + 1);
-    assert_int_equal(attachments_add(fixture->book, tt_str_c(sandbox), &pod, NULL, &entry, NULL),
+    assert_int_equal(attachments_add(fixture->attachments, tt_str_c(sandbox), &pod, NULL, &entry, NULL),
                      0);
     return entry;
 }
 
-static void apply(struct fixture *fixture, const struct attachment *leaves)
+static void apply(struct fixture *fixture, const struct attachment *departing)
 {
     const struct isolation_target target = {
-        .pods = fixture->book, .leaves = leaves, .rules = &fixture->rules, .table = "t"};
+        .pods = fixture->attachments, .removed = departing, .rules = &fixture->rules, .table = "t"};
     assert_int_equal(isolation_apply(fixture->isolation, &target, NULL), 0);
-    assert_false(isolation_is_behind(fixture->isolation));
+    assert_false(isolation_is_dirty(fixture->isolation));
 }
 
 /* Asserts that `rules` matches `expected`, in which "NS" is a placeholder for the namespace hash in
@@ -145,7 +145,7 @@ static void check_case(yyjson_val *one)
     assert_int_equal(tear_down(&state), 0);
 }
 
-static void rules_are_what_the_object_says(void **state)
+static void rules_match_golden_cases(void **state)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 24);
     TT_AUTO_BUF struct tt_buf file = {0};
@@ -162,7 +162,7 @@ static void rules_are_what_the_object_says(void **state)
     assert_true(n > 0);
 }
 
-static void what_cannot_be_read_closes_all_pods(void **state)
+static void malformed_object_denies_all_traffic(void **state)
 {
     struct fixture *fixture = *state;
     (void)attach(fixture, "default/web", "u1");
@@ -172,7 +172,7 @@ static void what_cannot_be_read_closes_all_pods(void **state)
     assert_non_null(strstr(fixture->rules.add.ptr, "add rule ip t leaving-10.244.3.2 drop"));
 }
 
-static void a_pod_that_leaves_frees_its_address_first(void **state)
+static void departing_pod_rules_are_removed_first(void **state)
 {
     struct fixture *fixture = *state;
     const struct attachment *web = attach(fixture, "default/web", "u1");
@@ -180,22 +180,22 @@ static void a_pod_that_leaves_frees_its_address_first(void **state)
     apply(fixture, NULL);
     assert_true(fixture->rules.add.len > 0);
     isolation_touch(fixture->isolation, tt_str_c(web->name));
-    assert_true(isolation_is_behind(fixture->isolation));
+    assert_true(isolation_is_dirty(fixture->isolation));
     apply(fixture, web);
     assert_int_equal(fixture->rules.add.len, 0);
     isolation_set(fixture->isolation, TT_STR("default"), TT_STR(""));
     apply(fixture, NULL);
     assert_int_equal(fixture->rules.drop_count, 1);
     isolation_touch(fixture->isolation, TT_STR("default/web")); /* no policy isolates the pod */
-    assert_false(isolation_is_behind(fixture->isolation));
+    assert_false(isolation_is_dirty(fixture->isolation));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rules_are_what_the_object_says),
-        cmocka_unit_test_setup_teardown(what_cannot_be_read_closes_all_pods, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_pod_that_leaves_frees_its_address_first, set_up,
+        cmocka_unit_test(rules_match_golden_cases),
+        cmocka_unit_test_setup_teardown(malformed_object_denies_all_traffic, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(departing_pod_rules_are_removed_first, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -66,7 +66,7 @@ static const char api[] = "KUBERNETES_SERVICE_HOST=10.96.0.1\n"
                           "KUBERNETES_PORT_443_TCP_PORT=443\n"
                           "KUBERNETES_PORT_443_TCP_ADDR=10.96.0.1\n";
 
-static void containers_are_told_of_their_namespace(void **state)
+static void variables_cover_services_in_namespace(void **state)
 {
     struct fixture *f = *state;
     put(f, "shop", "my-db",
@@ -90,7 +90,7 @@ static void containers_are_told_of_their_namespace(void **state)
                                                      "MY_DB_PORT_53_UDP_ADDR=10.96.1.2\n");
 }
 
-static void who_does_not_want_them_is_told_of_the_api(void **state)
+static void disabled_service_links_keep_api_variables(void **state)
 {
     struct fixture *f = *state;
     put(f, "shop", "db", "\"clusterIP\":\"10.96.1.2\",\"ports\":[{\"port\":5432}]");
@@ -98,7 +98,7 @@ static void who_does_not_want_them_is_told_of_the_api(void **state)
     assert_string_equal(f->out.ptr, api);
 }
 
-static void a_crowd_has_no_room_and_is_counted(void **state)
+static void services_over_limit_are_omitted_and_counted(void **state)
 {
     struct fixture *f = *state;
     char name[16];
@@ -117,7 +117,7 @@ static void a_crowd_has_no_room_and_is_counted(void **state)
     assert_null(strstr(f->out.ptr, "S291_"));
 }
 
-static void only_ready_endpoints_are_led_to(void **state)
+static void only_ready_endpoints_are_routed_to(void **state)
 {
     struct fixture *f = *state;
     const uint32_t ready = 10u << 24 | 1, other = 10u << 24 | 2;
@@ -125,21 +125,21 @@ static void only_ready_endpoints_are_led_to(void **state)
         "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"db\"}},\"addressType\":"
         "\"IPv4\",\"endpoints\":[{\"addresses\":[\"10.0.0.1\"]},{\"addresses\":[\"10.0.0.2\"],"
         "\"conditions\":{\"ready\":false,\"terminating\":true}}]}");
-    assert_false(services_lead_to(f->services, ready)); /* the Service does not exist yet */
+    assert_false(services_route_to(f->services, ready)); /* the Service does not exist yet */
     put(f, "shop", "db", "\"clusterIP\":\"10.96.1.2\",\"ports\":[{\"port\":5432}]");
-    assert_true(services_lead_to(f->services, ready));
-    assert_false(services_lead_to(f->services, other));
+    assert_true(services_route_to(f->services, ready));
+    assert_false(services_route_to(f->services, other));
     put(f, "shop", "db", "\"clusterIP\":\"None\",\"ports\":[{\"port\":5432}]");
-    assert_false(services_lead_to(f->services, ready)); /* headless: clients use DNS */
+    assert_false(services_route_to(f->services, ready)); /* headless: clients use DNS */
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(containers_are_told_of_their_namespace, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(who_does_not_want_them_is_told_of_the_api, set_up,
+        cmocka_unit_test_setup_teardown(variables_cover_services_in_namespace, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(disabled_service_links_keep_api_variables, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(only_ready_endpoints_are_led_to, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_crowd_has_no_room_and_is_counted, set_up, tear_down)};
+        cmocka_unit_test_setup_teardown(only_ready_endpoints_are_routed_to, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(services_over_limit_are_omitted_and_counted, set_up, tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

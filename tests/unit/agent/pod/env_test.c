@@ -88,7 +88,7 @@ static void repeat(struct tt_buf *buf, const char *text, size_t count)
     }
 }
 
-static void a_pod_is_told_where_the_api_is(void **state)
+static void api_service_variables_are_set(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(resolve(f, "\"args\":[]"), TT_OK);
@@ -101,7 +101,7 @@ static void a_pod_is_told_where_the_api_is(void **state)
     assert_string_equal(f->config.args[0], "443");
 }
 
-static void services_are_told_before_all_else(void **state)
+static void service_variables_come_first(void **state)
 {
     struct fixture *f = *state;
     f->services = TT_STR("WEB_SERVICE_HOST=10.96.1.2\nWEB_PORT=tcp://10.96.1.2:80\n");
@@ -114,7 +114,7 @@ static void services_are_told_before_all_else(void **state)
     assert_string_equal(f->config.env[2].value, "http://10.96.1.2");
 }
 
-static void names_are_replaced_by_values(void **state)
+static void variable_references_are_expanded(void **state)
 {
     struct fixture *f = *state;
     static const char *const cases[][2] = {
@@ -136,12 +136,12 @@ static void names_are_replaced_by_values(void **state)
     }
 }
 
-static void resources_are_whole_numbers_of_the_divisor(void **state)
+static void resources_round_up_to_divisor(void **state)
 {
     struct fixture *f = *state;
     static const struct {
         const char *reference;
-        const char *wanted; /* NULL if rejected */
+        const char *expected; /* NULL if rejected */
     } cases[] = {
         {"\"resource\":\"limits.memory\"", "67108864"},
         {"\"resource\":\"limits.memory\",\"divisor\":\"1Mi\"", "64"},
@@ -162,14 +162,14 @@ static void resources_are_whole_numbers_of_the_divisor(void **state)
                       "\"name\":\"A\",\"valueFrom\":{\"resourceFieldRef\":{%s}}}]",
                       cases[i].reference);
         int r = resolve(f, f->json.ptr);
-        assert_int_equal(r, cases[i].wanted != NULL ? TT_OK : TT_EBADREQUEST);
-        if (cases[i].wanted != NULL) {
-            assert_string_equal(f->config.env[0].value, cases[i].wanted);
+        assert_int_equal(r, cases[i].expected != NULL ? TT_OK : TT_EBADREQUEST);
+        if (cases[i].expected != NULL) {
+            assert_string_equal(f->config.env[0].value, cases[i].expected);
         }
     }
 }
 
-static void a_container_without_a_limit_is_told_the_node(void **state)
+static void missing_limit_defaults_to_node_size(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(
@@ -183,7 +183,7 @@ static void a_container_without_a_limit_is_told_the_node(void **state)
 
 /* ---- work limits ---- */
 
-static void assert_refused_soon(struct fixture *f, const char *why)
+static void assert_rejected_quickly(struct fixture *f, const char *why)
 {
     clock_t began = clock();
     int r = resolve(f, f->json.ptr);
@@ -194,7 +194,7 @@ static void assert_refused_soon(struct fixture *f, const char *why)
     assert_non_null(strstr(text, why));
 }
 
-static void values_that_grow_in_each_other_are_refused(void **state)
+static void nested_expansion_over_limit_is_rejected(void **state)
 {
     struct fixture *f = *state;
     tt_buf_c(&f->json, "\"env\":[{\"name\":\"a\",\"value\":\"");
@@ -204,10 +204,10 @@ static void values_that_grow_in_each_other_are_refused(void **state)
     tt_buf_c(&f->json, "\"}],\"args\":[\"");
     repeat(&f->json, "$(b)", 150000);
     tt_buf_c(&f->json, "\"]");
-    assert_refused_soon(f, "with its $(NAMES) replaced");
+    assert_rejected_quickly(f, "with its $(NAMES) replaced");
 }
 
-static void many_long_arguments_are_refused_together(void **state)
+static void total_argument_size_is_limited(void **state)
 {
     struct fixture *f = *state;
     tt_buf_c(&f->json, "\"env\":[{\"name\":\"a\",\"value\":\"");
@@ -215,10 +215,10 @@ static void many_long_arguments_are_refused_together(void **state)
     tt_buf_c(&f->json, "\"}],\"args\":[\"\"");
     repeat(&f->json, ",\"$(a)\"", 100000);
     tt_buf_c(&f->json, "]");
-    assert_refused_soon(f, "2048 KiB together");
+    assert_rejected_quickly(f, "2048 KiB together");
 }
 
-static void names_that_nobody_closes_are_read_once(void **state)
+static void unclosed_references_take_linear_time(void **state)
 {
     struct fixture *f = *state;
     tt_buf_c(&f->json, "\"args\":[\"\"");
@@ -236,7 +236,7 @@ static void names_that_nobody_closes_are_read_once(void **state)
 
 /* Builds two ConfigMaps of 100,000 keys and a container with 4,095 key references that alternate
  * between "m" and `second`. */
-static void ask_long_maps(struct fixture *f, const char *second)
+static void reference_large_maps(struct fixture *f, const char *second)
 {
     yyjson_doc *doc[2] = {NULL, NULL};
     for (int i = 0; i < 2; i++) {
@@ -261,23 +261,23 @@ static void ask_long_maps(struct fixture *f, const char *second)
     tt_buf_c(&f->json, "]");
 }
 
-static void many_keys_of_a_long_map_are_found_soon(void **state)
+static void repeated_lookups_in_large_map_are_fast(void **state)
 {
     struct fixture *f = *state;
-    ask_long_maps(f, "m");
+    reference_large_maps(f, "m");
     clock_t began = clock();
     assert_int_equal(resolve(f, f->json.ptr), TT_OK);
     assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
 }
 
-static void going_to_and_fro_between_long_maps_is_refused(void **state)
+static void alternating_between_large_maps_is_rejected(void **state)
 {
     struct fixture *f = *state;
-    ask_long_maps(f, "n");
-    assert_refused_soon(f, "too much work");
+    reference_large_maps(f, "n");
+    assert_rejected_quickly(f, "too much work");
 }
 
-static void too_many_objects_are_refused_with_a_reason(void **state)
+static void too_many_referenced_objects_are_flagged(void **state)
 {
     struct fixture *f = *state;
     tt_buf_c(&f->json, "\"envFrom\":[{\"configMapRef\":{\"name\":\"a\",\"optional\":true}}");
@@ -293,21 +293,21 @@ static void too_many_objects_are_refused_with_a_reason(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_pod_is_told_where_the_api_is, setup, teardown),
-        cmocka_unit_test_setup_teardown(services_are_told_before_all_else, setup, teardown),
-        cmocka_unit_test_setup_teardown(names_are_replaced_by_values, setup, teardown),
-        cmocka_unit_test_setup_teardown(resources_are_whole_numbers_of_the_divisor, setup,
+        cmocka_unit_test_setup_teardown(api_service_variables_are_set, setup, teardown),
+        cmocka_unit_test_setup_teardown(service_variables_come_first, setup, teardown),
+        cmocka_unit_test_setup_teardown(variable_references_are_expanded, setup, teardown),
+        cmocka_unit_test_setup_teardown(resources_round_up_to_divisor, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_container_without_a_limit_is_told_the_node, setup,
+        cmocka_unit_test_setup_teardown(missing_limit_defaults_to_node_size, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(values_that_grow_in_each_other_are_refused, setup,
+        cmocka_unit_test_setup_teardown(nested_expansion_over_limit_is_rejected, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(many_long_arguments_are_refused_together, setup, teardown),
-        cmocka_unit_test_setup_teardown(names_that_nobody_closes_are_read_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(many_keys_of_a_long_map_are_found_soon, setup, teardown),
-        cmocka_unit_test_setup_teardown(going_to_and_fro_between_long_maps_is_refused, setup,
+        cmocka_unit_test_setup_teardown(total_argument_size_is_limited, setup, teardown),
+        cmocka_unit_test_setup_teardown(unclosed_references_take_linear_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(repeated_lookups_in_large_map_are_fast, setup, teardown),
+        cmocka_unit_test_setup_teardown(alternating_between_large_maps_is_rejected, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(too_many_objects_are_refused_with_a_reason, setup,
+        cmocka_unit_test_setup_teardown(too_many_referenced_objects_are_flagged, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

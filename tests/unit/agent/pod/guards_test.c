@@ -23,7 +23,7 @@ static int setup(void **state)
     (void)snprintf(f->root, sizeof f->root, "/tmp/tutti-guards-XXXXXX");
     assert_non_null(mkdtemp(f->root));
     (void)snprintf(path, sizeof path, "%s/seccomp/team", f->root);
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
     (void)snprintf(path, sizeof path, "%s/seccomp/team/web.json", f->root);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("{}"), 0600, NULL), TT_OK);
     f->arena = tt_arena_new(4096, 1 << 20);
@@ -55,7 +55,7 @@ static struct pod *pod_of(const char *spec, const char *context)
     return pod;
 }
 
-static void assert_said(struct fixture *f, int r, const char *why)
+static void assert_result(struct fixture *f, int r, const char *why)
 {
     char text[512] = "";
     assert_int_equal(r, why == NULL ? TT_OK : TT_EBADREQUEST);
@@ -67,7 +67,7 @@ static void assert_said(struct fixture *f, int r, const char *why)
     }
 }
 
-static void nobody_is_root_who_said_not_to_be(void **state)
+static void run_as_non_root_is_enforced(void **state)
 {
     struct fixture *f = *state;
     static const struct {
@@ -99,13 +99,13 @@ static void nobody_is_root_who_said_not_to_be(void **state)
         struct rt_container_config config = {.pod = pod};
         tt_err_init(&f->err);
         int r = guards_container(&guards, &cases[i].image, &config, f->arena, &f->err);
-        assert_said(f, r, cases[i].why);
+        assert_result(f, r, cases[i].why);
         pod_unref(pod);
     }
 }
 
 /* These labels are also accepted on a node without SELinux. */
-static void a_label_that_bounds_no_rights_is_no_obstacle(void **state)
+static void non_confining_selinux_label_is_accepted(void **state)
 {
     struct fixture *f = *state;
     static const char *const labels[] = {"\"level\":\"s0:c0,c1\"", "\"type\":\"spc_t\""};
@@ -116,12 +116,12 @@ static void a_label_that_bounds_no_rights_is_no_obstacle(void **state)
         (void)snprintf(context, sizeof context, "\"seLinuxOptions\":{%s}", labels[i]);
         struct pod *pod = pod_of("", context);
         struct rt_container_config config = {.pod = pod};
-        assert_said(f, guards_container(&guards, &image, &config, f->arena, &f->err), NULL);
+        assert_result(f, guards_container(&guards, &image, &config, f->arena, &f->err), NULL);
         pod_unref(pod);
     }
 }
 
-static void profiles_come_from_their_directory_only(void **state)
+static void seccomp_profiles_stay_in_their_directory(void **state)
 {
     struct fixture *f = *state;
     static const char *const cases[][2] = {
@@ -133,17 +133,17 @@ static void profiles_come_from_their_directory_only(void **state)
         const struct guards guards = {.root = f->root};
         const struct rt_image image = {.id = "i"};
         char context[256];
-        char wanted[128];
+        char expected[128];
         (void)snprintf(context, sizeof context,
                        "\"seccompProfile\":{\"type\":\"Localhost\",\"localhostProfile\":\"%s\"}",
                        cases[i][0]);
-        (void)snprintf(wanted, sizeof wanted, "%s/seccomp/%s", f->root, cases[i][0]);
+        (void)snprintf(expected, sizeof expected, "%s/seccomp/%s", f->root, cases[i][0]);
         struct pod *pod = pod_of("", context);
         struct rt_container_config config = {.pod = pod};
         tt_err_init(&f->err);
-        assert_said(f, guards_container(&guards, &image, &config, f->arena, &f->err), cases[i][1]);
+        assert_result(f, guards_container(&guards, &image, &config, f->arena, &f->err), cases[i][1]);
         if (cases[i][1] == NULL) {
-            assert_string_equal(config.seccomp_profile, wanted);
+            assert_string_equal(config.seccomp_profile, expected);
         } else {
             assert_null(config.seccomp_profile);
         }
@@ -151,7 +151,7 @@ static void profiles_come_from_their_directory_only(void **state)
     }
 }
 
-static void a_pod_gets_no_more_of_the_node_than_it_may(void **state)
+static void unsafe_sysctls_and_user_namespaces_are_rejected(void **state)
 {
     struct fixture *f = *state;
     static const struct {
@@ -181,7 +181,7 @@ static void a_pod_gets_no_more_of_the_node_than_it_may(void **state)
                        cases[i].spec, cases[i].sysctl);
         struct pod *pod = pod_of(spec, "");
         tt_err_init(&f->err);
-        assert_said(f, guards_pod(&guards, pod, &f->err), cases[i].why);
+        assert_result(f, guards_pod(&guards, pod, &f->err), cases[i].why);
         pod_unref(pod);
     }
 }
@@ -189,11 +189,11 @@ static void a_pod_gets_no_more_of_the_node_than_it_may(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(nobody_is_root_who_said_not_to_be, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_label_that_bounds_no_rights_is_no_obstacle, setup,
+        cmocka_unit_test_setup_teardown(run_as_non_root_is_enforced, setup, teardown),
+        cmocka_unit_test_setup_teardown(non_confining_selinux_label_is_accepted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(profiles_come_from_their_directory_only, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_gets_no_more_of_the_node_than_it_may, setup,
+        cmocka_unit_test_setup_teardown(seccomp_profiles_stay_in_their_directory, setup, teardown),
+        cmocka_unit_test_setup_teardown(unsafe_sysctls_and_user_namespaces_are_rejected, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

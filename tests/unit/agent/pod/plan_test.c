@@ -30,9 +30,9 @@ static void write_containers(struct tt_buf *out, const char *key, yyjson_val *na
     tt_buf_printf(out, ",\"%s\":[", key);
     yyjson_arr_foreach(names, i, n, name)
     {
-        bool goes_on = tt_str_ends(tt_json_str_of(name), TT_STR("+"));
+        bool is_sidecar = tt_str_ends(tt_json_str_of(name), TT_STR("+"));
         tt_buf_printf(out, "%s{\"name\":\"%s\",\"image\":\"x\"%s}", i > 0 ? "," : "",
-                      yyjson_get_str(name), goes_on ? ",\"restartPolicy\":\"Always\"" : "");
+                      yyjson_get_str(name), is_sidecar ? ",\"restartPolicy\":\"Always\"" : "");
     }
     if (names == NULL && fallback != NULL) {
         tt_buf_printf(out, "{\"name\":\"%s\",\"image\":\"x\"}", fallback);
@@ -108,7 +108,7 @@ static struct rt_snapshot *make_snapshot(yyjson_val *item)
                                   .message = "",
                                   .image_ref = ""};
     }
-    rt_snapshot_seal(snapshot);
+    rt_snapshot_sort(snapshot);
     return snapshot;
 }
 
@@ -169,16 +169,16 @@ static void check_case(struct tt_arena *arena, yyjson_val *item)
     struct rt_snapshot *snapshot = make_snapshot(item);
     fill_records(arena, item, pod, records);
     const struct plan_input input = {.pod = pod,
-                                     .seen = rt_snapshot_pod(snapshot, TT_STR("u")),
+                                     .observed = rt_snapshot_pod(snapshot, TT_STR("u")),
                                      .records = records,
                                      .sandbox_busy =
                                          yyjson_is_true(yyjson_obj_get(item, "sandboxBusy")),
-                                     .refused = yyjson_is_true(yyjson_obj_get(item, "refused")),
+                                     .rejected = yyjson_is_true(yyjson_obj_get(item, "refused")),
                                      .has_files = yyjson_is_true(yyjson_obj_get(item, "files")),
                                      .now_ms = NOW_MS};
     struct plan *plan = tt_xcalloc(1, sizeof *plan);
     plan_pod(&input, plan);
-    yyjson_val *want = yyjson_obj_get(item, "want");
+    yyjson_val *expected_lines = yyjson_obj_get(item, "want");
     size_t lines = plan->count + (plan->wake_ms > 0 ? 1 : 0);
     for (size_t i = 0; i < lines; i++) {
         char line[128];
@@ -187,23 +187,23 @@ static void check_case(struct tt_arena *arena, yyjson_val *item)
         } else {
             (void)snprintf(line, sizeof line, "wake %u", (unsigned)plan->wake_ms);
         }
-        const char *wanted = yyjson_get_str(yyjson_arr_get(want, i));
-        if (wanted == NULL || strcmp(line, wanted) != 0) {
+        const char *expected = yyjson_get_str(yyjson_arr_get(expected_lines, i));
+        if (expected == NULL || strcmp(line, expected) != 0) {
             fail_msg("%s: planned \"%s\", wanted \"%s\"",
                      yyjson_get_str(yyjson_obj_get(item, "name")), line,
-                     wanted ? wanted : "nothing");
+                     expected ? expected : "nothing");
         }
     }
-    if (lines != yyjson_arr_size(want)) {
+    if (lines != yyjson_arr_size(expected_lines)) {
         fail_msg("%s: %zu steps, wanted %zu", yyjson_get_str(yyjson_obj_get(item, "name")), lines,
-                 yyjson_arr_size(want));
+                 yyjson_arr_size(expected_lines));
     }
     tt_free(plan);
     rt_snapshot_free(snapshot);
     pod_unref(pod);
 }
 
-static void plans_are_as_written_down(void **state)
+static void plans_match_golden_cases(void **state)
 {
     (void)state;
     struct tt_buf text;
@@ -225,6 +225,6 @@ static void plans_are_as_written_down(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(plans_are_as_written_down)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(plans_match_golden_cases)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@
 
 enum { QUIET_POLLS = 40 }; /* enough for a probe that is due immediately */
 
-static void want_pod_with(struct test *test, const char *members)
+static void set_pod_with(struct test *test, const char *members)
 {
     char json[768];
     int size =
@@ -29,22 +29,22 @@ static void replace_agent(struct test *test)
 
 static const char hook[] = "\"lifecycle\":{\"postStart\":{\"exec\":{\"command\":[\"a\"]}}}";
 
-static void cut_short(struct test *test)
+static void interrupted_hook(struct test *test)
 {
     if (test->phase == 0) {
         test->sim.execs_hang = true;
-        want_pod_with(test, hook);
+        set_pod_with(test, hook);
         test->phase = 1;
     } else if (test->phase == 1 && test->sim.hanging_count == 1) {
         replace_agent(test);
         test->sim.execs_hang = false;
-        want_pod_with(test, hook);
+        set_pod_with(test, hook);
         test->phase = 2;
     } else if (test->phase == 2 && test->sim.execs == 2) {
         test->phase = 3;
     } else if (test->phase == 3 && ++test->polls == QUIET_POLLS) {
         replace_agent(test);
-        want_pod_with(test, hook);
+        set_pod_with(test, hook);
         test->phase = 4;
     } else if (test->phase == 4 && ++test->polls == QUIET_POLLS) {
         assert_int_equal(test->sim.execs, 2); /* the hook succeeded, so it is not rerun */
@@ -58,10 +58,10 @@ static void cut_short(struct test *test)
     }
 }
 
-static void a_start_hook_that_was_cut_short_runs_again(void **state)
+static void interrupted_post_start_hook_is_rerun(void **state)
 {
     (void)state;
-    sync_world_run(cut_short);
+    sync_world_run(interrupted_hook);
 }
 
 static const char checks[] =
@@ -70,12 +70,12 @@ static const char checks[] =
 static void started(struct test *test)
 {
     if (test->phase == 0) {
-        want_pod_with(test, checks);
+        set_pod_with(test, checks);
         test->phase = 1;
     } else if (test->phase == 1 && test->sim.execs == 1 && ++test->polls == QUIET_POLLS) {
         test->sim.exec_code = 1; /* a second probe would kill the container */
         replace_agent(test);
-        want_pod_with(test, checks);
+        set_pod_with(test, checks);
         test->phase = 2;
     } else if (test->phase == 2 && ++test->polls == QUIET_POLLS) {
         assert_int_equal(test->sim.execs, 1);
@@ -84,7 +84,7 @@ static void started(struct test *test)
     }
 }
 
-static void a_container_that_has_started_is_not_asked_again(void **state)
+static void passed_startup_probe_is_not_rerun(void **state)
 {
     (void)state;
     sync_world_run(started);
@@ -93,15 +93,15 @@ static void a_container_that_has_started_is_not_asked_again(void **state)
 static void unreadable(struct test *test)
 {
     if (test->phase == 0) {
-        want_pod(test, "u1", "");
-        want_pod(test, "u2", "");
+        set_pod(test, "u1", "");
+        set_pod(test, "u2", "");
         sync_pods_complete(test->sync);
         test->phase = 1;
     } else if (test->phase == 1 && running(test, "u1") && running(test, "u2") &&
                ++test->polls == QUIET_POLLS) { /* the start actions have completed */
         test->polls = 0;
         replace_agent(test);
-        want_pod(test, "u2", "");
+        set_pod(test, "u2", "");
         sync_pod_changed(test->sync, TT_STR("{\"metadata\":{\"uid\":\"u1\"},\"spec\":{}}"));
         sync_pods_complete(test->sync);
         test->phase = 2;
@@ -118,7 +118,7 @@ static void unreadable(struct test *test)
     }
 }
 
-static void a_pod_that_cannot_be_read_goes_on(void **state)
+static void unparsable_pod_keeps_running(void **state)
 {
     (void)state;
     sync_world_run(unreadable);
@@ -127,9 +127,9 @@ static void a_pod_that_cannot_be_read_goes_on(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_start_hook_that_was_cut_short_runs_again),
-        cmocka_unit_test(a_container_that_has_started_is_not_asked_again),
-        cmocka_unit_test(a_pod_that_cannot_be_read_goes_on),
+        cmocka_unit_test(interrupted_post_start_hook_is_rerun),
+        cmocka_unit_test(passed_startup_probe_is_not_rerun),
+        cmocka_unit_test(unparsable_pod_keeps_running),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,16 +15,16 @@
 enum {
     WATCHDOG_MS = 20000,
     POLL_MS = 5,
-    HASTE = 20, /* speed-up of the sync loop's clock */
+    SPEEDUP = 20, /* speed-up of the sync loop's clock */
 };
 
 struct test {
     struct rt_driver driver;  /* supports only RT_RECOVER */
     struct tt_loop *loop;     /* owned */
-    struct tt_timer answer;   /* delivers the requested snapshot */
+    struct tt_timer respond;   /* delivers the requested snapshot */
     struct tt_timer poll;     /* checks the state and advances the phase */
     struct tt_timer watchdog; /* aborts a test that hangs */
-    struct rt_call *asked;    /* pending call, or NULL */
+    struct rt_call *pending;    /* pending call, or NULL */
     struct sync *sync;        /* under test */
     struct tt_arena *arena;   /* owned; holds the ConfigMap */
     char root[64];            /* data directory */
@@ -35,10 +35,10 @@ struct test {
     bool failed;              /* the watchdog fired */
 };
 
-static uint64_t hasty_ns(void *ctx)
+static uint64_t fast_ns(void *ctx)
 {
     (void)ctx;
-    return tt_clock_ns(tt_clock_real()) * HASTE;
+    return tt_clock_ns(tt_clock_real()) * SPEEDUP;
 }
 
 static uint64_t plain_wall_ms(void *ctx)
@@ -47,14 +47,14 @@ static uint64_t plain_wall_ms(void *ctx)
     return tt_clock_wall_ms(tt_clock_real());
 }
 
-static const struct tt_clock hasty = {.monotonic_ns = hasty_ns, .wall_ms = plain_wall_ms};
+static const struct tt_clock fast_clock = {.monotonic_ns = fast_ns, .wall_ms = plain_wall_ms};
 
 /* ---- fakes ---- */
 
-static void answer_fired(struct tt_timer *timer)
+static void respond_fired(struct tt_timer *timer)
 {
-    struct test *test = TT_CONTAINER_OF(timer, struct test, answer);
-    struct rt_call *call = test->asked;
+    struct test *test = TT_CONTAINER_OF(timer, struct test, respond);
+    struct rt_call *call = test->pending;
     struct rt_snapshot *snapshot = rt_snapshot_new(1, 1, NULL);
     snapshot->sandboxes[snapshot->sandbox_count++] =
         (struct rt_sandbox){.id = "s", .pod_uid = "u1", .ready = true, .ip = ""};
@@ -67,8 +67,8 @@ static void answer_fired(struct tt_timer *timer)
                                                                               .reason = "",
                                                                               .message = "",
                                                                               .image_ref = ""};
-    rt_snapshot_seal(snapshot);
-    test->asked = NULL;
+    rt_snapshot_sort(snapshot);
+    test->pending = NULL;
     call->snapshot = snapshot;
     call->done(call, NULL);
 }
@@ -78,15 +78,15 @@ static int driver_start(struct rt_driver *driver, struct rt_call *call, struct t
     struct test *test = TT_CONTAINER_OF(driver, struct test, driver);
     (void)err;
     assert_int_equal(call->verb, RT_RECOVER);
-    assert_null(test->asked);
-    test->asked = call;
-    tt_timer_start(&test->answer, 1, 0);
+    assert_null(test->pending);
+    test->pending = call;
+    tt_timer_start(&test->respond, 1, 0);
     return TT_OK;
 }
 
 static const struct rt_driver_ops driver_ops = {.start = driver_start};
 
-static enum ref_state look_up(void *ctx, enum pod_object_kind kind, struct tt_str ns,
+static enum ref_state get_ref(void *ctx, enum pod_object_kind kind, struct tt_str ns,
                               struct tt_str name, yyjson_val **ret_object)
 {
     struct test *test = ctx;
@@ -116,7 +116,7 @@ static void volume_path(const struct test *test, char out[128])
     (void)snprintf(out, 128, "%s/pods/u1/volumes/v", test->root);
 }
 
-static bool file_says(const struct test *test, const char *name, const char *word)
+static bool file_equals(const struct test *test, const char *name, const char *word)
 {
     char path[192];
     struct tt_buf buf;
@@ -140,23 +140,23 @@ static void poll_fired(struct tt_timer *timer)
     if (test->phase == 0) {
         sync_refs_changed(test->sync);
         test->phase = 1;
-    } else if (test->phase == 1 && file_says(test, "v/word", "one")) {
+    } else if (test->phase == 1 && file_equals(test, "v/word", "one")) {
         assert_int_equal(rename(volume, aside), 0);
         assert_int_equal(tt_file_write_atomic(volume, TT_STR(""), 0600, NULL), TT_OK);
         test->word = "two";
         test->lookups = 0;
-        test->began_ms = tt_clock_ms(&hasty);
+        test->began_ms = tt_clock_ms(&fast_clock);
         sync_refs_changed(test->sync);
         test->phase = 2;
     } else if (test->phase == 2 && test->lookups >= 2) {
-        assert_true(tt_clock_ms(&hasty) >= test->began_ms + 10000); /* backoff, not a busy loop */
+        assert_true(tt_clock_ms(&fast_clock) >= test->began_ms + 10000); /* backoff, not a busy loop */
         assert_int_equal(unlink(volume), 0);
         test->phase = 3;
-    } else if (test->phase == 3 && file_says(test, "v/word", "two")) {
-        assert_true(file_says(test, "own/labels", "colour=\"red\""));
+    } else if (test->phase == 3 && file_equals(test, "v/word", "two")) {
+        assert_true(file_equals(test, "own/labels", "colour=\"red\""));
         sync_pod_changed(test->sync, TT_STR(POD("blue")));
         test->phase = 4;
-    } else if (test->phase == 4 && file_says(test, "own/labels", "colour=\"blue\"")) {
+    } else if (test->phase == 4 && file_equals(test, "own/labels", "colour=\"blue\"")) {
         tt_loop_stop(test->loop);
     }
     sync_runtime_changed(test->sync); /* extra passes must not hasten the retry */
@@ -174,13 +174,13 @@ static void on_start(void *ctx)
     struct test *test = ctx;
     const struct sync_config config = {.loop = test->loop,
                                        .driver = &test->driver,
-                                       .source = {.get = look_up, .ctx = test},
-                                       .clock = &hasty,
+                                       .source = {.get = get_ref, .ctx = test},
+                                       .clock = &fast_clock,
                                        .root = test->root,
                                        .node_name = "n1",
                                        .host_ip = "127.0.0.1",
                                        .limits = {4000, INT64_C(1) << 30, 16}};
-    tt_timer_init(&test->answer, test->loop, answer_fired);
+    tt_timer_init(&test->respond, test->loop, respond_fired);
     tt_timer_init(&test->poll, test->loop, poll_fired);
     tt_timer_init(&test->watchdog, test->loop, watchdog_fired);
     tt_timer_start(&test->poll, POLL_MS, POLL_MS);
@@ -193,7 +193,7 @@ static void on_start(void *ctx)
 static void sync_closed(void *ctx)
 {
     struct test *test = ctx;
-    tt_timer_close(&test->answer, NULL);
+    tt_timer_close(&test->respond, NULL);
 }
 
 static void on_stop(void *ctx)
@@ -204,7 +204,7 @@ static void on_stop(void *ctx)
     sync_close(test->sync, sync_closed, test); /* the pending snapshot call still completes */
 }
 
-static void a_change_that_cannot_be_written_is_tried_again_after_a_while(void **state)
+static void failed_volume_update_is_retried_with_backoff(void **state)
 {
     struct test *test = TT_NEW(struct test);
     char path[128];
@@ -215,7 +215,7 @@ static void a_change_that_cannot_be_written_is_tried_again_after_a_while(void **
     (void)snprintf(test->root, sizeof test->root, "/tmp/tutti-sync-XXXXXX");
     assert_non_null(mkdtemp(test->root));
     (void)snprintf(path, sizeof path, "%s/pods/u1", test->root); /* left by an earlier run */
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
     const struct tt_loop_config config = {
         .name = "test", .mailbox_max = 8, .on_start = on_start, .on_stop = on_stop, .ctx = test};
     test->loop = tt_loop_new(&config, NULL);
@@ -236,7 +236,7 @@ static void a_change_that_cannot_be_written_is_tried_again_after_a_while(void **
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_change_that_cannot_be_written_is_tried_again_after_a_while),
+        cmocka_unit_test(failed_volume_update_is_retried_with_backoff),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

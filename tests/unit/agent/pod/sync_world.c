@@ -8,83 +8,83 @@
 
 /* ---- the simulated runtime ---- */
 
-struct sim_thing *sim_find(struct sim *sim, const char *id)
+struct sim_object *sim_find(struct sim *sim, const char *id)
 {
     for (size_t i = 0; i < sim->count; i++) {
-        if (strcmp(sim->things[i].id, id) == 0) {
-            return &sim->things[i];
+        if (strcmp(sim->objects[i].id, id) == 0) {
+            return &sim->objects[i];
         }
     }
     return NULL;
 }
 
-static struct sim_thing *sim_add(struct sim *sim, const struct pod *pod, const char *sandbox,
+static struct sim_object *sim_add(struct sim *sim, const struct pod *pod, const char *sandbox,
                                  const char *name, uint32_t attempt)
 {
-    assert_true(sim->count < THINGS_MAX);
+    assert_true(sim->count < SIM_OBJECTS_MAX);
     for (size_t i = 0; i < sim->count; i++) {
-        const struct sim_thing *other = &sim->things[i];
+        const struct sim_object *other = &sim->objects[i];
         sim->collisions += strcmp(other->uid, pod->uid) == 0 && strcmp(other->name, name) == 0 &&
                                    (other->sandbox[0] == '\0') == (sandbox[0] == '\0') &&
                                    other->attempt == attempt
                                ? 1
                                : 0;
     }
-    struct sim_thing *thing = &sim->things[sim->count++];
-    *thing = (struct sim_thing){.attempt = attempt, .is_up = true};
-    (void)snprintf(thing->id, sizeof thing->id, "id%u", sim->next_id++);
-    (void)snprintf(thing->sandbox, sizeof thing->sandbox, "%s", sandbox);
-    (void)snprintf(thing->uid, sizeof thing->uid, "%s", pod->uid);
-    (void)snprintf(thing->name, sizeof thing->name, "%s", name);
-    return thing;
+    struct sim_object *object = &sim->objects[sim->count++];
+    *object = (struct sim_object){.attempt = attempt, .is_up = true};
+    (void)snprintf(object->id, sizeof object->id, "id%u", sim->next_id++);
+    (void)snprintf(object->sandbox, sizeof object->sandbox, "%s", sandbox);
+    (void)snprintf(object->uid, sizeof object->uid, "%s", pod->uid);
+    (void)snprintf(object->name, sizeof object->name, "%s", name);
+    return object;
 }
 
 static void sim_remove(struct sim *sim, const char *id)
 {
     size_t kept = 0;
     for (size_t i = 0; i < sim->count; i++) {
-        if (strcmp(sim->things[i].id, id) != 0 && strcmp(sim->things[i].sandbox, id) != 0) {
-            sim->things[kept++] = sim->things[i];
+        if (strcmp(sim->objects[i].id, id) != 0 && strcmp(sim->objects[i].sandbox, id) != 0) {
+            sim->objects[kept++] = sim->objects[i];
         }
     }
     sim->count = kept;
 }
 
-void sim_exit(struct sim_thing *thing, int32_t exit_code)
+void sim_exit(struct sim_object *object, int32_t exit_code)
 {
-    thing->is_up = false;
-    thing->exit_code = exit_code;
-    thing->finished_ms = tt_clock_wall_ms(tt_clock_real());
+    object->is_up = false;
+    object->exit_code = exit_code;
+    object->finished_ms = tt_clock_wall_ms(tt_clock_real());
 }
 
-static struct rt_snapshot *sim_picture(const struct sim *sim)
+static struct rt_snapshot *sim_snapshot(const struct sim *sim)
 {
-    struct rt_snapshot *snapshot = rt_snapshot_new(THINGS_MAX, THINGS_MAX, NULL);
+    struct rt_snapshot *snapshot = rt_snapshot_new(SIM_OBJECTS_MAX, SIM_OBJECTS_MAX, NULL);
     for (size_t i = 0; i < sim->count; i++) {
-        const struct sim_thing *thing = &sim->things[i];
+        const struct sim_object *object = &sim->objects[i];
         struct tt_arena *arena = snapshot->arena;
-        const char *id = tt_arena_printf(arena, "%s", thing->id);
-        const char *uid = tt_arena_printf(arena, "%s", thing->uid);
-        if (thing->sandbox[0] == '\0') {
+        const char *id = tt_arena_printf(arena, "%s", object->id);
+        const char *uid = tt_arena_printf(arena, "%s", object->uid);
+        if (object->sandbox[0] == '\0') {
             snapshot->sandboxes[snapshot->sandbox_count++] =
                 (struct rt_sandbox){.id = id,
                                     .pod_uid = uid,
-                                    .attempt = thing->attempt,
-                                    .ready = thing->is_up,
+                                    .attempt = object->attempt,
+                                    .ready = object->is_up,
                                     .ip = ""};
             continue;
         }
         snapshot->containers[snapshot->container_count++] =
             (struct rt_container){.id = id,
-                                  .sandbox_id = tt_arena_printf(arena, "%s", thing->sandbox),
+                                  .sandbox_id = tt_arena_printf(arena, "%s", object->sandbox),
                                   .pod_uid = uid,
-                                  .name = tt_arena_printf(arena, "%s", thing->name),
-                                  .attempt = thing->attempt,
-                                  .state = thing->is_up ? RT_RUNNING : RT_EXITED,
+                                  .name = tt_arena_printf(arena, "%s", object->name),
+                                  .attempt = object->attempt,
+                                  .state = object->is_up ? RT_RUNNING : RT_EXITED,
                                   .started_ms = 1,
-                                  .finished_ms = (int64_t)thing->finished_ms,
-                                  .exit_code = thing->exit_code,
-                                  .backoff_ms = thing->backoff_ms,
+                                  .finished_ms = (int64_t)object->finished_ms,
+                                  .exit_code = object->exit_code,
+                                  .backoff_ms = object->backoff_ms,
                                   .reason = "",
                                   .message = "",
                                   .image_ref = ""};
@@ -93,11 +93,11 @@ static struct rt_snapshot *sim_picture(const struct sim *sim)
     for (size_t i = 0; i < snapshot->container_count; i++) {
         snapshot->containers[i].started_ms = snapshot->containers[i].finished_ms;
     }
-    rt_snapshot_seal(snapshot);
+    rt_snapshot_sort(snapshot);
     return snapshot;
 }
 
-static void refuse(struct rt_call *call, const char *why)
+static void fail_call(struct rt_call *call, const char *why)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -105,16 +105,16 @@ static void refuse(struct rt_call *call, const char *why)
     call->done(call, &err);
 }
 
-static void keep_env(struct sim *sim, const struct rt_container_config *container)
+static void record_env(struct sim *sim, const struct rt_container_config *container)
 {
     (void)snprintf(sim->env, sizeof sim->env, "%s",
                    container->env_count > 0 ? container->env[0].value : "");
 }
 
 /* Simulates an exec. Returns false if the call stays pending. */
-static bool sim_exec(struct sim *sim, const struct sim_thing *thing, struct rt_call *call)
+static bool sim_exec(struct sim *sim, const struct sim_object *object, struct rt_call *call)
 {
-    if (thing == NULL || !thing->is_up) {
+    if (object == NULL || !object->is_up) {
         fail_msg("a command for %s, which does not run", call->id);
         return false;
     }
@@ -130,52 +130,52 @@ static bool sim_exec(struct sim *sim, const struct sim_thing *thing, struct rt_c
 static void sim_run(struct sim *sim, struct rt_call *call)
 {
     const char *id = call->id != NULL ? call->id : "";
-    struct sim_thing *thing = sim_find(sim, id);
+    struct sim_object *object = sim_find(sim, id);
     switch (call->verb) {
     case RT_SESSION: /* the sync loop never requests a session */
-        refuse(call, "no client would come");
+        fail_call(call, "no client would come");
         return;
     case RT_RECOVER:
         sim->ahead_ms += sim->list_ms;
-        if (sim->is_gone) {
-            refuse(call, "the client was closed");
+        if (sim->is_unavailable) {
+            fail_call(call, "the client was closed");
             return;
         }
-        call->snapshot = sim_picture(sim);
+        call->snapshot = sim_snapshot(sim);
         break;
     case RT_PREPARE:
         (void)sim_add(sim, call->pod, "", "", call->attempt);
         (void)snprintf(sim->handler, sizeof sim->handler, "%s", call->handler);
         break;
     case RT_START:
-        thing = sim_add(sim, call->container->pod, call->container->sandbox_id,
+        object = sim_add(sim, call->container->pod, call->container->sandbox_id,
                         call->container->pod->containers[call->container->index].name,
                         call->container->attempt);
-        thing->backoff_ms = call->container->backoff_ms;
-        keep_env(sim, call->container);
-        (void)snprintf(call->new_id, sizeof call->new_id, "%s", thing->id);
+        object->backoff_ms = call->container->backoff_ms;
+        record_env(sim, call->container);
+        (void)snprintf(call->new_id, sizeof call->new_id, "%s", object->id);
         sim->starts++;
         break;
     case RT_STOP:
         sim->execs_at_stop = sim->execs;
         __attribute__((fallthrough));
     case RT_STOP_SANDBOX:
-        if (thing != NULL) {
-            sim_exit(thing, 137);
+        if (object != NULL) {
+            sim_exit(object, 137);
         }
         break;
     case RT_REMOVE_CONTAINER:
     case RT_REMOVE_SANDBOX:
         sim->removals++;
-        if (sim->refusals > 0) {
-            sim->refusals--;
-            refuse(call, "in starting state, can't be removed");
+        if (sim->rejections > 0) {
+            sim->rejections--;
+            fail_call(call, "in starting state, can't be removed");
             return;
         }
         sim_remove(sim, id);
         break;
     case RT_EXEC:
-        if (!sim_exec(sim, thing, call)) {
+        if (!sim_exec(sim, object, call)) {
             return;
         }
         break;
@@ -190,7 +190,7 @@ void sim_end_hanging(struct sim *sim)
 {
     sim->execs_hang = false;
     while (sim->hanging_count > 0) {
-        refuse(sim->hanging[--sim->hanging_count], "killed");
+        fail_call(sim->hanging[--sim->hanging_count], "killed");
     }
 }
 
@@ -336,7 +336,7 @@ void sync_world_run(void (*step)(struct test *test))
     assert_int_equal(collisions, 0);
 }
 
-void want_pod(struct test *test, const char *uid, const char *extra)
+void set_pod(struct test *test, const char *uid, const char *extra)
 {
     char json[512];
     int size = snprintf(json, sizeof json,
@@ -347,12 +347,12 @@ void want_pod(struct test *test, const char *uid, const char *extra)
     sync_pod_changed(test->sync, tt_str(json, (size_t)size));
 }
 
-struct sim_thing *running(struct test *test, const char *uid)
+struct sim_object *running(struct test *test, const char *uid)
 {
     for (size_t i = 0; i < test->sim.count; i++) {
-        struct sim_thing *thing = &test->sim.things[i];
-        if (thing->sandbox[0] != '\0' && thing->is_up && strcmp(thing->uid, uid) == 0) {
-            return thing;
+        struct sim_object *object = &test->sim.objects[i];
+        if (object->sandbox[0] != '\0' && object->is_up && strcmp(object->uid, uid) == 0) {
+            return object;
         }
     }
     return NULL;

@@ -20,9 +20,9 @@
 #define LABEL "a-host-with-a-name-that-is-long."
 #define HOST  LABEL LABEL LABEL LABEL "net"
 
-enum { THINGS_MAX = 32, QUEUE_MAX = 64, WATCHDOG_MS = 20000, POLL_MS = 5 };
+enum { SIM_OBJECTS_MAX = 32, QUEUE_MAX = 64, WATCHDOG_MS = 20000, POLL_MS = 5 };
 
-struct sim_thing { /* a sandbox or a container */
+struct sim_object { /* a sandbox or a container */
     char id[24];
     char sandbox[24]; /* "" for a sandbox */
     char uid[40];
@@ -38,7 +38,7 @@ struct sim {
     struct tt_timer timer; /* completes the queued calls */
     struct rt_call *queue[QUEUE_MAX];
     size_t queued;
-    struct sim_thing things[THINGS_MAX];
+    struct sim_object objects[SIM_OBJECTS_MAX];
     size_t count;
     unsigned next_id;
     unsigned collisions; /* number of names used twice */
@@ -52,8 +52,8 @@ struct sim {
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;
     unsigned removals;     /* removal calls received */
-    unsigned refusals;     /* removal calls still to reject */
-    bool is_gone;          /* list calls fail */
+    unsigned rejections;     /* removal calls still to reject */
+    bool is_unavailable;          /* list calls fail */
     struct tt_clock clock; /* the agent's clock */
     uint64_t ahead_ms;     /* monotonic clock's lead over real time */
     uint64_t list_ms;      /* simulated duration of a list call */
@@ -75,9 +75,9 @@ struct test {
 };
 
 /* Returns the sandbox or container with this ID, or NULL. */
-struct sim_thing *sim_find(struct sim *sim, const char *id);
+struct sim_object *sim_find(struct sim *sim, const char *id);
 /* Marks a container or sandbox as exited. */
-void sim_exit(struct sim_thing *thing, int32_t exit_code);
+void sim_exit(struct sim_object *object, int32_t exit_code);
 /* Fails all hanging execs as killed, and lets subsequent execs complete. */
 void sim_end_hanging(struct sim *sim);
 /* Creates a sync loop with no state, as in a newly started agent. */
@@ -89,9 +89,9 @@ void sync_world_end(struct test *test);
 /* Calls `step` every POLL_MS until it ends the test. */
 void sync_world_run(void (*step)(struct test *test));
 /* Adds or updates the desired pod `uid`. `extra` holds additional JSON members of its metadata. */
-void want_pod(struct test *test, const char *uid, const char *extra);
+void set_pod(struct test *test, const char *uid, const char *extra);
 /* Returns the running container of the pod `uid`, or NULL. */
-struct sim_thing *running(struct test *test, const char *uid);
+struct sim_object *running(struct test *test, const char *uid);
 
 #define DELETED ",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\",\"deletionGracePeriodSeconds\":1"
 

@@ -19,22 +19,22 @@ struct fixture {
     char body[1024];
     unsigned sent, changes;
 };
-static struct fixture *now; /* the send callback has no context */
+static struct fixture *current; /* the send callback has no context */
 
 static uint64_t clock_ns(void *ctx)
 {
     return ((struct fixture *)ctx)->now_ms * 1000000;
 }
 
-static int send_it(struct tt_api_client *client, const struct request *request, struct tt_err *err)
+static int fake_send(struct tt_api_client *client, const struct request *request, struct tt_err *err)
 {
     (void)client;
     (void)err;
-    assert_true(request->body.len < sizeof now->body);
-    memcpy(now->body, request->body.ptr, request->body.len);
-    now->body[request->body.len] = '\0';
-    now->last = *request;
-    now->sent++;
+    assert_true(request->body.len < sizeof current->body);
+    memcpy(current->body, request->body.ptr, request->body.len);
+    current->body[request->body.len] = '\0';
+    current->last = *request;
+    current->sent++;
     return TT_OK;
 }
 
@@ -53,10 +53,10 @@ static int setup(void **state)
     f->now_ms = 1000;
     f->clock = (struct tt_clock){.monotonic_ns = clock_ns, .ctx = f};
     const struct tokens_config config = {
-        .send = send_it, .clock = &f->clock, .changed = changed, .ctx = f};
+        .send = fake_send, .clock = &f->clock, .changed = changed, .ctx = f};
     f->tokens = tokens_new(&config);
     assert_int_equal(pod_new(tt_str_c(json), &f->pod, NULL), TT_OK);
-    now = f;
+    current = f;
     *state = f;
     return 0;
 }
@@ -72,12 +72,12 @@ static int teardown(void **state)
 
 static int get(struct fixture *f, struct tt_str *ret_token)
 {
-    const struct token_wish wish = {.pod = f->pod, .audience = TT_STR("vault"), .life_s = 1000};
+    const struct token_spec params = {.pod = f->pod, .audience = TT_STR("vault"), .expiration_s = 1000};
     const struct token_source source = tokens_source(f->tokens);
-    return source.get(source.ctx, &wish, ret_token, NULL);
+    return source.get(source.ctx, &params, ret_token, NULL);
 }
 
-static void answer(struct fixture *f, const char *token)
+static void respond(struct fixture *f, const char *token)
 {
     char text[256];
     (void)snprintf(text, sizeof text,
@@ -85,7 +85,7 @@ static void answer(struct fixture *f, const char *token)
     f->last.done(f->last.ctx, 201, tt_str_c(text), NULL);
 }
 
-static void refuse(struct fixture *f, int status, int code)
+static void reject(struct fixture *f, int status, int code)
 {
     struct tt_err err;
     tt_err_init(&err);
@@ -93,7 +93,7 @@ static void refuse(struct fixture *f, int status, int code)
     f->last.done(f->last.ctx, status, TT_STR(""), &err);
 }
 
-static void a_token_is_asked_for_once_and_bound_to_its_pod(void **state)
+static void token_is_requested_once_and_bound_to_pod(void **state)
 {
     struct fixture *f = *state;
     struct tt_str token;
@@ -104,18 +104,18 @@ static void a_token_is_asked_for_once_and_bound_to_its_pod(void **state)
     assert_string_equal(f->body, "{\"spec\":{\"audiences\":[\"vault\"],\"expirationSeconds\":1000,"
                                  "\"boundObjectRef\":{\"kind\":\"Pod\",\"apiVersion\":\"v1\","
                                  "\"name\":\"p\",\"uid\":\"u-1\"}}}");
-    answer(f, "one");
+    respond(f, "one");
     assert_int_equal(f->changes, 1);
     assert_int_equal(get(f, &token), TT_OK);
     assert_true(tt_str_eq_c(token, "one"));
 }
 
-static void a_token_is_renewed_when_four_fifths_are_over(void **state)
+static void token_is_renewed_at_80_percent_of_lifetime(void **state)
 {
     struct fixture *f = *state;
     struct tt_str token;
     assert_int_equal(get(f, &token), TT_EBUSY);
-    answer(f, "one");
+    respond(f, "one");
     f->now_ms += 799999;
     tokens_tick(f->tokens);
     assert_int_equal(f->sent, 1);
@@ -123,58 +123,58 @@ static void a_token_is_renewed_when_four_fifths_are_over(void **state)
     tokens_tick(f->tokens);
     tokens_tick(f->tokens);
     assert_int_equal(f->sent, 2);
-    refuse(f, 0, TT_EUNAVAILABLE); /* servers unavailable: the cached token is used */
+    reject(f, 0, TT_EUNAVAILABLE); /* servers unavailable: the cached token is used */
     assert_int_equal(get(f, &token), TT_OK);
     assert_true(tt_str_eq_c(token, "one"));
     f->now_ms += 5000;
     tokens_tick(f->tokens);
-    answer(f, "two");
+    respond(f, "two");
     assert_int_equal(get(f, &token), TT_OK);
     assert_true(tt_str_eq_c(token, "two"));
 }
 
-static void a_refusal_is_told_and_an_absence_waited_for(void **state)
+static void rejection_is_reported_and_outage_is_retried(void **state)
 {
     struct fixture *f = *state;
     struct tt_str token;
     assert_int_equal(get(f, &token), TT_EBUSY);
-    refuse(f, 503, TT_EUNAVAILABLE);
+    reject(f, 503, TT_EUNAVAILABLE);
     assert_int_equal(get(f, &token), TT_EBUSY);
     f->now_ms += 5000;
     tokens_tick(f->tokens);
-    refuse(f, 404, TT_ENOTFOUND);
+    reject(f, 404, TT_ENOTFOUND);
     assert_int_equal(get(f, &token), TT_ENOTFOUND);
     f->now_ms += 5000;
     tokens_tick(f->tokens);
-    answer(f, "late");
+    respond(f, "late");
     assert_int_equal(get(f, &token), TT_OK);
 }
 
-static void a_token_goes_with_its_pod(void **state)
+static void token_is_dropped_with_its_pod(void **state)
 {
     struct fixture *f = *state;
     struct tt_str token;
     assert_int_equal(get(f, &token), TT_EBUSY);
     tokens_drop(f->tokens, TT_STR("u-1")); /* while the request is pending */
-    answer(f, "nobody's");
+    respond(f, "nobody's");
     assert_int_equal(f->changes, 0);
     assert_int_equal(get(f, &token), TT_EBUSY);
-    answer(f, "one");
+    respond(f, "one");
     tokens_drop(f->tokens, TT_STR("u")); /* another pod's UID */
     assert_int_equal(get(f, &token), TT_OK);
     tokens_drop(f->tokens, TT_STR("u-1"));
     assert_int_equal(get(f, &token), TT_EBUSY);
-    answer(f, "two");
+    respond(f, "two");
 }
 
 int main(void)
 {
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(a_token_is_asked_for_once_and_bound_to_its_pod),
-        TEST(a_token_is_renewed_when_four_fifths_are_over),
-        TEST(a_refusal_is_told_and_an_absence_waited_for),
-        TEST(a_token_goes_with_its_pod),
+        TEST(token_is_requested_once_and_bound_to_pod),
+        TEST(token_is_renewed_at_80_percent_of_lifetime),
+        TEST(rejection_is_reported_and_outage_is_retried),
+        TEST(token_is_dropped_with_its_pod),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,7 @@ struct test {
     struct grpc_check check;
     int listener;
     uint16_t port;
-    struct tt_str answer; /* sent after the request; empty for no response */
+    struct tt_str response; /* sent after the request; empty for no response */
     pthread_t thread;
     bool is_done;
     bool ok;
@@ -45,12 +45,12 @@ static void *serve(void *ctx)
     ssize_t count = 0;
     int fd = accept(test->listener, NULL, NULL);
     assert_int_equal(write(fd, SETTINGS, sizeof SETTINGS - 1), sizeof SETTINGS - 1);
-    bool is_answered = false;
+    bool has_responded = false;
     while ((count = read(fd, request + size, sizeof request - size)) > 0) {
         size += (size_t)count;
-        if (!is_answered && test->answer.len > 0 && contains(request, size, SERVICE)) {
-            is_answered = true;
-            assert_int_equal(write(fd, test->answer.ptr, test->answer.len), test->answer.len);
+        if (!has_responded && test->response.len > 0 && contains(request, size, SERVICE)) {
+            has_responded = true;
+            assert_int_equal(write(fd, test->response.ptr, test->response.len), test->response.len);
         }
     }
     (void)close(fd);
@@ -83,7 +83,7 @@ static void on_start(void *ctx)
     test->check = (struct grpc_check){.host = "127.0.0.1",
                                       .port = test->port,
                                       .service = SERVICE,
-                                      .timeout_ms = test->answer.len > 0 ? 20000 : 100,
+                                      .timeout_ms = test->response.len > 0 ? 20000 : 100,
                                       .done = checked,
                                       .ctx = test};
     assert_int_equal(grpc_check_start(&test->check, test->loop, NULL), TT_OK);
@@ -101,7 +101,7 @@ static void run(struct test *test)
     assert_true(test->is_done);
 }
 
-static void ask(struct test *test)
+static void run_with_server(struct test *test)
 {
     listen_here(test);
     assert_int_equal(pthread_create(&test->thread, NULL, serve, test), 0);
@@ -110,46 +110,46 @@ static void ask(struct test *test)
     (void)close(test->listener);
 }
 
-static void a_server_that_serves_is_well(void **state)
+static void serving_status_passes(void **state)
 {
     (void)state;
-    struct test test = {.answer = TT_STR(HEADERS MESSAGE "\x01" TRAILERS "0")};
-    ask(&test);
+    struct test test = {.response = TT_STR(HEADERS MESSAGE "\x01" TRAILERS "0")};
+    run_with_server(&test);
     assert_string_equal(test.message, test.ok ? test.message : "");
     assert_true(test.ok);
 }
 
-static void one_that_says_it_does_not_is_not(void **state)
+static void not_serving_status_fails(void **state)
 {
     (void)state;
-    struct test test = {.answer = TT_STR(HEADERS MESSAGE "\x02" TRAILERS "0")};
-    ask(&test);
+    struct test test = {.response = TT_STR(HEADERS MESSAGE "\x02" TRAILERS "0")};
+    run_with_server(&test);
     assert_false(test.ok);
     assert_string_equal(test.message, "service unhealthy (responded with status 2)");
 }
 
-static void nor_is_one_that_knows_no_such_service_or_says_nothing(void **state)
+static void unknown_service_timeout_and_closed_port_fail(void **state)
 {
     (void)state;
-    struct test unknown = {.answer = TT_STR(HEADERS TRAILERS "5")};
-    struct test silent = {.answer = TT_STR_NONE};
-    struct test nobody = {.answer = TT_STR(HEADERS)};
-    ask(&unknown);
+    struct test unknown = {.response = TT_STR(HEADERS TRAILERS "5")};
+    struct test unresponsive = {.response = TT_STR_NONE};
+    struct test closed = {.response = TT_STR(HEADERS)};
+    run_with_server(&unknown);
     assert_false(unknown.ok);
-    ask(&silent);
-    assert_false(silent.ok);
-    listen_here(&nobody);
-    (void)close(nobody.listener);
-    run(&nobody);
-    assert_false(nobody.ok);
+    run_with_server(&unresponsive);
+    assert_false(unresponsive.ok);
+    listen_here(&closed);
+    (void)close(closed.listener);
+    run(&closed);
+    assert_false(closed.ok);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_server_that_serves_is_well),
-        cmocka_unit_test(one_that_says_it_does_not_is_not),
-        cmocka_unit_test(nor_is_one_that_knows_no_such_service_or_says_nothing),
+        cmocka_unit_test(serving_status_passes),
+        cmocka_unit_test(not_serving_status_fails),
+        cmocka_unit_test(unknown_service_timeout_and_closed_port_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,8 +11,8 @@
 #include "agent/probes/hook.h"
 #include "base/clock.h"
 
-#define ASKS    "\"httpGet\":{\"path\":\"/bye?a=b\",\"port\":\"web\"}"
-#define SLEEPS  "\"sleep\":{\"seconds\":600}"
+#define HTTP_ACTION    "\"httpGet\":{\"path\":\"/bye?a=b\",\"port\":\"web\"}"
+#define SLEEP_ACTION  "\"sleep\":{\"seconds\":600}"
 #define UNKNOWN "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n"
 
 struct world {
@@ -95,7 +95,7 @@ static void setup(struct world *world, const char *action)
                  ntohs(address.sin_port), action);
     assert_int_equal(pod_new(tt_str(json, (size_t)length), &world->pod, NULL), TT_OK);
     world->hook = (struct hook){.loop = world->loop,
-                                .about = {.pod = world->pod, .own_ip = "127.0.0.1"},
+                                .subject = {.pod = world->pod, .pod_ip = "127.0.0.1"},
                                 .action = hook_find(world->pod, 0, "preStop"),
                                 .timeout_ms = 60000,
                                 .done = on_done,
@@ -111,34 +111,34 @@ static void run(struct world *world)
     pod_unref(world->pod);
 }
 
-static void any_answer_to_a_request_will_do(void **state)
+static void any_http_response_is_success(void **state)
 {
     struct world world = {.code = 1, .reply = UNKNOWN};
     (void)state;
-    setup(&world, ASKS);
+    setup(&world, HTTP_ACTION);
     assert_int_equal(hook_start(&world.hook, NULL), TT_OK);
     run(&world);
     assert_int_equal(world.code, TT_OK);
     assert_memory_equal(world.received, "GET /bye?a=b HTTP/1.1\r\n", 23);
 }
 
-static void a_request_without_an_answer_failed(void **state)
+static void http_hook_without_response_fails(void **state)
 {
     struct world world = {.code = 1};
     (void)state;
-    setup(&world, ASKS);
+    setup(&world, HTTP_ACTION);
     world.hook.timeout_ms = 50;
     assert_int_equal(hook_start(&world.hook, NULL), TT_OK);
     run(&world);
     assert_int_equal(world.code, TT_EUNAVAILABLE);
 }
 
-static void a_pause_ends_with_the_time_that_is_left(void **state)
+static void sleep_is_capped_by_timeout(void **state)
 {
     struct world world = {.code = 1};
     uint64_t began_ms = tt_clock_ms(tt_clock_real());
     (void)state;
-    setup(&world, SLEEPS);
+    setup(&world, SLEEP_ACTION);
     assert_int_equal(hook_sleep_ms(world.hook.action), 600000);
     world.hook.timeout_ms = 50;
     assert_int_equal(hook_start(&world.hook, NULL), TT_OK);
@@ -147,9 +147,9 @@ static void a_pause_ends_with_the_time_that_is_left(void **state)
     assert_true(tt_clock_ms(tt_clock_real()) >= began_ms + 49);
 }
 
-static void what_is_canceled_says_so(void **state)
+static void canceled_hook_reports_cancellation(void **state)
 {
-    static const char *const actions[] = {ASKS, SLEEPS};
+    static const char *const actions[] = {HTTP_ACTION, SLEEP_ACTION};
     (void)state;
     for (size_t i = 0; i < 2; i++) {
         struct world world = {.code = 1};
@@ -165,10 +165,10 @@ static void what_is_canceled_says_so(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_answer_to_a_request_will_do),
-        cmocka_unit_test(a_request_without_an_answer_failed),
-        cmocka_unit_test(a_pause_ends_with_the_time_that_is_left),
-        cmocka_unit_test(what_is_canceled_says_so),
+        cmocka_unit_test(any_http_response_is_success),
+        cmocka_unit_test(http_hook_without_response_fails),
+        cmocka_unit_test(sleep_is_capped_by_timeout),
+        cmocka_unit_test(canceled_hook_reports_cancellation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

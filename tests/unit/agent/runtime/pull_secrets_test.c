@@ -46,7 +46,7 @@ static int find(const char *key, const char *config, const char *image, struct r
     return r;
 }
 
-static void the_longest_registry_of_an_image_counts(void **state)
+static void longest_registry_prefix_wins(void **state)
 {
     static const char config[] =
         "{\"auths\":{\"https://index.docker.io/v1/\":{\"username\":\"hub\",\"password\":\"1\"},"
@@ -77,7 +77,7 @@ static void the_longest_registry_of_an_image_counts(void **state)
     tt_arena_free(f.arena);
 }
 
-static void odd_secrets_are_passed_over(void **state)
+static void malformed_secrets_are_skipped(void **state)
 {
     static const char *const configs[] = {"", "[]", "{\"auths\":7}", "{\"auths\":{\"a.b\":{}}}",
                                           "{\"auths\":{\"a.b\":{\"auth\":\"?\"}}}"};
@@ -97,8 +97,8 @@ static void odd_secrets_are_passed_over(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_longest_registry_of_an_image_counts),
-        cmocka_unit_test(odd_secrets_are_passed_over),
+        cmocka_unit_test(longest_registry_prefix_wins),
+        cmocka_unit_test(malformed_secrets_are_skipped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,7 +15,7 @@ static int parse(void **state, enum rt_session_kind kind, const char *text,
     return session_query_parse(tt_str_c(text), *state, ret, NULL);
 }
 
-static void words_keep_their_order_and_are_decoded(void **state)
+static void arguments_keep_order_and_are_decoded(void **state)
 {
     struct session_query query;
     assert_int_equal(parse(state, RT_SESSION_EXEC,
@@ -26,18 +26,18 @@ static void words_keep_their_order_and_are_decoded(void **state)
     assert_string_equal(query.command[0], "sh");
     assert_string_equal(query.command[1], "-c");
     assert_string_equal(query.command[2], "a&b c=1");
-    assert_true(query.session.wants_out && !query.session.wants_in);
+    assert_true(query.session.has_stdout && !query.session.has_stdin);
 }
 
-static void a_terminal_has_one_output(void **state)
+static void tty_disables_stderr(void **state)
 {
     struct session_query query;
     assert_int_equal(parse(state, RT_SESSION_ATTACH, "stdin=1&stdout=1&stderr=1&tty=true", &query),
                      TT_OK);
-    assert_true(query.session.has_tty && query.session.wants_out && !query.session.wants_errors);
+    assert_true(query.session.has_tty && query.session.has_stdout && !query.session.has_stderr);
 }
 
-static void what_makes_no_sense_is_refused(void **state)
+static void invalid_queries_are_rejected(void **state)
 {
     struct session_query query;
     assert_int_equal(parse(state, RT_SESSION_EXEC, "stdout=true", &query), TT_EBADREQUEST);
@@ -62,9 +62,9 @@ static int teardown(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(words_keep_their_order_and_are_decoded),
-        cmocka_unit_test(a_terminal_has_one_output),
-        cmocka_unit_test(what_makes_no_sense_is_refused),
+        cmocka_unit_test(arguments_keep_order_and_are_decoded),
+        cmocka_unit_test(tty_disables_stderr),
+        cmocka_unit_test(invalid_queries_are_rejected),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

@@ -12,7 +12,7 @@
 #define OWNER  "spiffe://hq/site/shop"
 #define MARKED "\"annotations\":{\"" TT_PLACED_BY "\":\"" OWNER "\"}"
 
-static const char wish[] = "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":"
+static const char desired[] = "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":"
                            "\"c\",\"namespace\":\"n\"},"
                            "\"data\":{\"a\":\"2\"}}";
 static const struct {
@@ -26,32 +26,32 @@ static const struct {
      "{\"metadata\":{\"name\":\"c\"," MARKED "},\"data\":{\"a\":\"1\",\"b\":\"1\"}}", false,
      DELIVER_REPLACE, "{\"a\":\"2\"}"},
     {"what is the site's own is left alone", "{\"metadata\":{\"name\":\"c\"}}", false,
-     DELIVER_FOREIGN, NULL},
+     DELIVER_NOT_OWNED, NULL},
     {"what another home wants, too",
      "{\"metadata\":{\"annotations\":{\"" TT_PLACED_BY "\":\"spiffe://x/site/shop\"}}}", false,
-     DELIVER_FOREIGN, NULL},
+     DELIVER_NOT_OWNED, NULL},
     {"an object that the hub owns is deleted on request", "{\"metadata\":{" MARKED "}}", true, DELIVER_DELETE,
      NULL},
-    {"but not the site's own", "{\"metadata\":{\"name\":\"c\"}}", true, DELIVER_GONE, NULL},
-    {"what is gone is gone", NULL, true, DELIVER_GONE, NULL},
+    {"but not the site's own", "{\"metadata\":{\"name\":\"c\"}}", true, DELIVER_REMOVED, NULL},
+    {"what is gone is gone", NULL, true, DELIVER_REMOVED, NULL},
 };
 
 static void decide(struct tt_arena *arena, const struct tt_kind *kind, struct tt_str live,
                    bool is_removal, enum deliver_action *ret_action, yyjson_mut_val **ret_body)
 {
     yyjson_doc *doc = NULL;
-    assert_int_equal(tt_json_read(arena, tt_str_c(wish), &doc, NULL), TT_OK);
-    const struct deliver_situation is = {.arena = arena,
+    assert_int_equal(tt_json_read(arena, tt_str_c(desired), &doc, NULL), TT_OK);
+    const struct deliver_input input = {.arena = arena,
                                          .kind = kind,
                                          .owner = TT_STR(OWNER),
-                                         .wish = yyjson_doc_get_root(doc),
+                                         .desired = yyjson_doc_get_root(doc),
                                          .live = live,
                                          .is_removal = is_removal};
     *ret_body = NULL;
-    assert_int_equal(deliver_decide(&is, ret_action, ret_body, NULL), TT_OK);
+    assert_int_equal(deliver_decide(&input, ret_action, ret_body, NULL), TT_OK);
 }
 
-static void each_situation_has_its_action(void **state)
+static void each_state_has_expected_action(void **state)
 {
     TT_AUTO(tt_registry) registry = NULL;
     (void)state;
@@ -99,18 +99,18 @@ static enum deliver_action deliver(struct tt_arena *arena, const struct tt_kind 
     }
     assert_int_equal(tt_json_read(arena, tt_str_c(deployment), &doc, NULL), TT_OK);
     yyjson_val *delivery = yyjson_doc_get_root(doc);
-    const struct deliver_situation is = {.arena = arena,
+    const struct deliver_input input = {.arena = arena,
                                          .kind = kind,
                                          .owner = TT_STR(OWNER),
-                                         .wish = yyjson_obj_get(delivery, "object"),
-                                         .local =
+                                         .desired = yyjson_obj_get(delivery, "object"),
+                                         .local_fields =
                                              is_local ? yyjson_obj_get(delivery, "local") : NULL,
                                          .live = tt_buf_view(&text)};
-    assert_int_equal(deliver_decide(&is, &action, live, NULL), TT_OK);
+    assert_int_equal(deliver_decide(&input, &action, live, NULL), TT_OK);
     return action;
 }
 
-static void what_is_handed_over_is_the_sites_from_then_on(void **state)
+static void local_fields_are_owned_by_the_site(void **state)
 {
     TT_AUTO(tt_registry) registry = NULL;
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 1 << 20);
@@ -138,8 +138,8 @@ static void what_is_handed_over_is_the_sites_from_then_on(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_situation_has_its_action),
-        cmocka_unit_test(what_is_handed_over_is_the_sites_from_then_on),
+        cmocka_unit_test(each_state_has_expected_action),
+        cmocka_unit_test(local_fields_are_owned_by_the_site),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

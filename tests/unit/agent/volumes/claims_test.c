@@ -17,27 +17,27 @@ struct fixture {
     struct tt_loop *loop;
     struct claims *claims;
     char root[64];
-    unsigned changes, told;
+    unsigned changes, sent;
     char body[256]; /* last request sent to the servers */
     struct tt_clock clock;
     uint64_t now_ms; /* 0 to use the real clock */
 };
-static struct fixture *now; /* the send callback has no context */
+static struct fixture *current; /* the send callback has no context */
 
 static void restore(struct fixture *f);
 
-static int send_it(struct tt_api_client *client, const struct request *request, struct tt_err *err)
+static int fake_send(struct tt_api_client *client, const struct request *request, struct tt_err *err)
 {
     (void)client;
     (void)err;
-    (void)snprintf(now->body, sizeof now->body, "%.*s %.*s %.*s", TT_STR_ARG(request->name),
+    (void)snprintf(current->body, sizeof current->body, "%.*s %.*s %.*s", TT_STR_ARG(request->name),
                    TT_STR_ARG(request->subresource), TT_STR_ARG(request->body));
-    now->told++;
+    current->sent++;
     request->done(request->ctx, 200, TT_STR("{}"), NULL);
-    if (now->now_ms > 0 && now->told == 1) {
-        restore(now);
+    if (current->now_ms > 0 && current->sent == 1) {
+        restore(current);
     } else {
-        tt_loop_stop(now->loop);
+        tt_loop_stop(current->loop);
     }
     return TT_OK;
 }
@@ -49,7 +49,7 @@ static void changed(void *ctx)
 
 /* Delivers an update for a local volume on `node` in `phase`. `more` holds additional metadata
  * members. */
-static void see(struct fixture *f, const char *name, const char *node, const char *phase,
+static void update_volume(struct fixture *f, const char *name, const char *node, const char *phase,
                 const char *more)
 {
     char json[1024];
@@ -69,7 +69,7 @@ static int setup(void **state)
     struct fixture *f = TT_NEW(struct fixture);
     (void)snprintf(f->root, sizeof f->root, "/tmp/claims-test-XXXXXX");
     assert_non_null(mkdtemp(f->root));
-    now = f;
+    current = f;
     *state = f;
     return 0;
 }
@@ -90,7 +90,7 @@ static uint64_t read_ns(void *ctx)
 static void open_claims(struct fixture *f)
 {
     f->clock = (struct tt_clock){.monotonic_ns = read_ns, .ctx = f};
-    const struct claims_config config = {.send = send_it,
+    const struct claims_config config = {.send = fake_send,
                                          .loop = f->loop,
                                          .clock = f->now_ms > 0 ? &f->clock : tt_clock_real(),
                                          .root = f->root,
@@ -106,11 +106,11 @@ static int find(struct fixture *f, struct claimed *ret_claimed)
     return source.find(source.ctx, TT_STR("shop"), TT_STR("c"), ret_claimed, NULL);
 }
 
-static void make(const struct fixture *f, const char *name)
+static void create_directory(const struct fixture *f, const char *name)
 {
     char path[128];
     (void)snprintf(path, sizeof path, "%s/volumes/%s/data", f->root, name);
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
 }
 
 static void pods_find_the_volume_of_their_claim(void **state)
@@ -122,94 +122,94 @@ static void pods_find_the_volume_of_their_claim(void **state)
     f->loop = tt_loop_new(&config, NULL);
     open_claims(f);
     assert_int_equal(find(f, &claimed), TT_EBUSY);
-    see(f, "v1", "n1", "Available", "");
+    update_volume(f, "v1", "n1", "Available", "");
     assert_int_equal(find(f, &claimed), TT_EBUSY);
-    see(f, "v1", "n1", "Bound", "");
+    update_volume(f, "v1", "n1", "Bound", "");
     assert_int_equal(f->changes, 1);
     assert_int_equal(find(f, &claimed), TT_OK);
     (void)snprintf(path, sizeof path, "%s/volumes/v1", f->root);
     assert_string_equal(claimed.directory, path);
-    assert_true(claimed.is_made);
+    assert_true(claimed.is_provisioned);
     assert_int_equal(claimed.size, 1 << 20);
     assert_true(claimed.is_new);
     claims_tick(f->claims);
-    assert_int_equal(f->told, 0);
-    make(f, "v1");
+    assert_int_equal(f->sent, 0);
+    create_directory(f, "v1");
     claims_tick(f->claims);
     claims_tick(f->claims); /* not resent immediately */
-    assert_int_equal(f->told, 1);
+    assert_int_equal(f->sent, 1);
     assert_string_equal(f->body, "v1 status {\"status\":{\"reason\":\"DirectoryMade\"}}");
-    claims_volume_gone(f->claims, TT_STR("v1"));
+    claims_volume_deleted(f->claims, TT_STR("v1"));
     assert_int_equal(find(f, &claimed), TT_EBUSY);
-    see(f, "v2", "n2", "Bound", "");
+    update_volume(f, "v2", "n2", "Bound", "");
     assert_int_equal(find(f, &claimed), TT_EBADREQUEST);
     claims_free(f->claims);
     tt_loop_free(f->loop);
 }
 
-static bool is_there(const struct fixture *f, const char *name)
+static bool directory_exists(const struct fixture *f, const char *name)
 {
     char path[128];
     (void)snprintf(path, sizeof path, "%s/volumes/%s/data", f->root, name);
     return tt_path_exists(path);
 }
 
-#define ENDING ",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\""
+#define DELETING ",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\""
 
-static void see_ends(void *ctx)
+static void deliver_deletions(void *ctx)
 {
     struct fixture *f = ctx;
     open_claims(f);
-    see(f, "used", "n1", "Bound", ENDING);     /* deleted while still bound */
-    see(f, "kept", "n1", "Released", "");      /* not marked for deletion yet */
-    see(f, "other", "n2", "Released", ENDING); /* on another node */
-    see(f, "gone", "n1", "Bound", "");
-    claims_volume_gone(f->claims, TT_STR("gone")); /* the volume is no longer known */
-    see(f, "over", "n1", "Released", ENDING);
-    see(f, "over", "n1", "Released", ENDING); /* two updates, one removal */
+    update_volume(f, "used", "n1", "Bound", DELETING);     /* deleted while still bound */
+    update_volume(f, "kept", "n1", "Released", "");      /* not marked for deletion yet */
+    update_volume(f, "other", "n2", "Released", DELETING); /* on another node */
+    update_volume(f, "gone", "n1", "Bound", "");
+    claims_volume_deleted(f->claims, TT_STR("gone")); /* the volume is no longer known */
+    update_volume(f, "over", "n1", "Released", DELETING);
+    update_volume(f, "over", "n1", "Released", DELETING); /* two updates, one removal */
 }
 
-static void only_what_is_over_is_removed(void **state)
+static void only_released_deleted_volumes_are_removed(void **state)
 {
-    static const char *const stay[] = {"used", "kept", "other", "gone"};
+    static const char *const retained[] = {"used", "kept", "other", "gone"};
     struct fixture *f = *state;
     const struct tt_loop_config config = {
-        .name = "test", .mailbox_max = 16, .on_start = see_ends, .ctx = f};
-    for (size_t i = 0; i < sizeof stay / sizeof stay[0]; i++) {
-        make(f, stay[i]);
+        .name = "test", .mailbox_max = 16, .on_start = deliver_deletions, .ctx = f};
+    for (size_t i = 0; i < sizeof retained / sizeof retained[0]; i++) {
+        create_directory(f, retained[i]);
     }
-    make(f, "over");
+    create_directory(f, "over");
     f->loop = tt_loop_new(&config, NULL);
     tt_loop_run_here(f->loop);
-    assert_false(is_there(f, "over"));
-    for (size_t i = 0; i < sizeof stay / sizeof stay[0]; i++) {
-        assert_true(is_there(f, stay[i]));
+    assert_false(directory_exists(f, "over"));
+    for (size_t i = 0; i < sizeof retained / sizeof retained[0]; i++) {
+        assert_true(directory_exists(f, retained[i]));
     }
-    assert_int_equal(f->told, 1);
+    assert_int_equal(f->sent, 1);
     assert_string_equal(f->body, "over status {\"status\":{\"reason\":\"DirectoryRemoved\"}}");
     claims_free(f->claims);
     tt_loop_free(f->loop);
 }
 
-static void see_one_end(void *ctx)
+static void delete_then_stop(void *ctx)
 {
     struct fixture *f = ctx;
     open_claims(f);
-    see(f, "over", "n1", "Released", ENDING);
+    update_volume(f, "over", "n1", "Released", DELETING);
     claims_stop(f->claims); /* while the thread pool removes it */
     tt_loop_stop(f->loop);
 }
 
-static void nobody_is_told_once_it_stops(void **state)
+static void no_status_is_sent_after_stop(void **state)
 {
     struct fixture *f = *state;
     const struct tt_loop_config config = {
-        .name = "test", .mailbox_max = 16, .on_start = see_one_end, .ctx = f};
-    make(f, "over");
+        .name = "test", .mailbox_max = 16, .on_start = delete_then_stop, .ctx = f};
+    create_directory(f, "over");
     f->loop = tt_loop_new(&config, NULL);
     tt_loop_run_here(f->loop);
-    assert_false(is_there(f, "over"));
-    assert_int_equal(f->told, 0);
+    assert_false(directory_exists(f, "over"));
+    assert_int_equal(f->sent, 0);
     claims_free(f->claims);
     tt_loop_free(f->loop);
 }
@@ -219,26 +219,26 @@ static void nobody_is_told_once_it_stops(void **state)
 static void restore(struct fixture *f)
 {
     f->now_ms += 60000;
-    see(f, "over", "n1", "Released", ENDING);
+    update_volume(f, "over", "n1", "Released", DELETING);
 }
 
-static void see_one_end_twice(void *ctx)
+static void delete_one(void *ctx)
 {
     struct fixture *f = ctx;
     open_claims(f);
-    see(f, "over", "n1", "Released", ENDING);
+    update_volume(f, "over", "n1", "Released", DELETING);
 }
 
-static void restored_servers_are_told_again(void **state)
+static void status_is_resent_after_restore(void **state)
 {
     struct fixture *f = *state;
     const struct tt_loop_config config = {
-        .name = "test", .mailbox_max = 16, .on_start = see_one_end_twice, .ctx = f};
+        .name = "test", .mailbox_max = 16, .on_start = delete_one, .ctx = f};
     f->now_ms = 1000;
-    make(f, "over");
+    create_directory(f, "over");
     f->loop = tt_loop_new(&config, NULL);
     tt_loop_run_here(f->loop);
-    assert_int_equal(f->told, 2);
+    assert_int_equal(f->sent, 2);
     claims_free(f->claims);
     tt_loop_free(f->loop);
 }
@@ -247,9 +247,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(pods_find_the_volume_of_their_claim, setup, teardown),
-        cmocka_unit_test_setup_teardown(only_what_is_over_is_removed, setup, teardown),
-        cmocka_unit_test_setup_teardown(nobody_is_told_once_it_stops, setup, teardown),
-        cmocka_unit_test_setup_teardown(restored_servers_are_told_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_released_deleted_volumes_are_removed, setup, teardown),
+        cmocka_unit_test_setup_teardown(no_status_is_sent_after_stop, setup, teardown),
+        cmocka_unit_test_setup_teardown(status_is_resent_after_restore, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,7 +35,7 @@ static int setup(void **state)
     (void)snprintf(f->root, sizeof f->root, "/tmp/tutti-mounts-XXXXXX");
     assert_non_null(mkdtemp(f->root));
     (void)snprintf(f->host, sizeof f->host, "%s/host", f->root);
-    assert_int_equal(tt_dir_make(f->host, 0755, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(f->host, 0755, NULL), TT_OK);
     f->arena = tt_arena_new(64 << 10, 16 << 20);
     *state = f;
     return 0;
@@ -83,7 +83,7 @@ static void assert_same_file(const char *a, const char *b)
     assert_int_equal(x.st_ino, y.st_ino);
 }
 
-static void a_part_is_made_bound_and_left_when_the_pod_goes(void **state)
+static void subpath_is_created_bound_and_outlives_pod(void **state)
 {
     struct fixture *f = *state;
     char path[160];
@@ -108,7 +108,7 @@ static void a_part_is_made_bound_and_left_when_the_pod_goes(void **state)
 }
 
 /* Uses a hostPath volume that contains a mounted disk, with shared propagation as under systemd. */
-static void what_is_mounted_below_a_part_stays_mounted(void **state)
+static void mounts_below_subpath_stay_mounted(void **state)
 {
     struct fixture *f = *state;
     char disk[160];
@@ -119,7 +119,7 @@ static void what_is_mounted_below_a_part_stays_mounted(void **state)
     }
     (void)snprintf(disk, sizeof disk, "%s/part/disk", f->host);
     (void)snprintf(kept, sizeof kept, "%s/kept", disk);
-    assert_int_equal(tt_dir_make(disk, 0755, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(disk, 0755, NULL), TT_OK);
     assert_int_equal(mount(f->root, f->root, NULL, MS_BIND, NULL), 0);
     assert_int_equal(mount(NULL, f->root, NULL, MS_SHARED, NULL), 0);
     assert_int_equal(mount("tmpfs", disk, "tmpfs", 0, NULL), 0);
@@ -133,7 +133,7 @@ static void what_is_mounted_below_a_part_stays_mounted(void **state)
     assert_int_equal(umount2(f->root, MNT_DETACH), 0);
 }
 
-static void no_link_leads_out_of_a_volume(void **state)
+static void symlink_cannot_escape_volume(void **state)
 {
     struct fixture *f = *state;
     static const char *const targets[] = {"/", "/etc", "..", "../..", "/proc/self/root"};
@@ -154,7 +154,7 @@ struct swapper {
     pthread_t thread;
     char part[160]; /* directory that the agent creates */
     char link[160]; /* symlink that points outside the volume */
-    atomic_bool ends;
+    atomic_bool should_stop;
 };
 
 /* Keeps swapping the newly created directory with a symlink, as a container of the pod could at any
@@ -162,17 +162,17 @@ struct swapper {
 static void *swap(void *ctx)
 {
     struct swapper *swapper = ctx;
-    while (!atomic_load(&swapper->ends)) {
+    while (!atomic_load(&swapper->should_stop)) {
         (void)renameat2(AT_FDCWD, swapper->part, AT_FDCWD, swapper->link, RENAME_EXCHANGE);
     }
     return NULL;
 }
 
-static void a_link_put_in_place_of_a_new_part_is_not_followed(void **state)
+static void symlink_swapped_for_new_subpath_is_not_followed(void **state)
 {
     enum { ROUNDS = 500 }; /* the race needed 20 to 300 rounds */
     struct fixture *f = *state;
-    struct swapper swapper = {.ends = false};
+    struct swapper swapper = {.should_stop = false};
     struct stat st = {.st_mode = 0};
     char kept[160];
     (void)snprintf(kept, sizeof kept, "%s/kept", f->root);
@@ -183,10 +183,10 @@ static void a_link_put_in_place_of_a_new_part_is_not_followed(void **state)
     for (int i = 0; i < ROUNDS; i++) {
         TT_IGNORE(tt_dir_remove_tree(swapper.link, NULL));
         assert_int_equal(symlink(kept, swapper.link), 0);
-        atomic_store(&swapper.ends, false);
+        atomic_store(&swapper.should_stop, false);
         assert_int_equal(pthread_create(&swapper.thread, NULL, swap, &swapper), 0);
         TT_IGNORE(mounts_apply(&f->parts, &f->err)); /* the symlink is rejected or came too late */
-        atomic_store(&swapper.ends, true);
+        atomic_store(&swapper.should_stop, true);
         assert_int_equal(pthread_join(swapper.thread, NULL), 0);
         TT_IGNORE(mounts_remove(f->root, "u", NULL));
         TT_IGNORE(tt_dir_remove_tree(swapper.part, NULL));
@@ -195,21 +195,21 @@ static void a_link_put_in_place_of_a_new_part_is_not_followed(void **state)
     }
 }
 
-static void odd_mounts_are_refused_before_anything_is_touched(void **state)
+static void invalid_mounts_are_rejected_at_planning(void **state)
 {
     struct fixture *f = *state;
-    static const char *const odd[] = {",\"subPath\":\"a/../../x\"",
+    static const char *const invalid[] = {",\"subPath\":\"a/../../x\"",
                                       ",\"subPath\":\"/x\"",
                                       ",\"subPath\":\"a/../../x\"",
                                       ",\"subPathExpr\":\"$(NONE)\"",
                                       ",\"mountPropagation\":\"Bidirectional\"",
                                       ",\"recursiveReadOnly\":\"Enabled\""};
-    for (size_t i = 0; i < sizeof odd / sizeof odd[0]; i++) {
-        assert_int_equal(plan(f, odd[i], ""), TT_EBADREQUEST);
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
+        assert_int_equal(plan(f, invalid[i], ""), TT_EBADREQUEST);
     }
 }
 
-static void host_aliases_stand_behind_the_pods_own_name(void **state)
+static void host_aliases_are_added_to_hosts_file(void **state)
 {
     struct fixture *f = *state;
     struct tt_buf text;
@@ -239,7 +239,7 @@ static void a_pod_finds_its_own_names_in_its_hosts_file(void **state)
     assert_int_equal(f->config.mount_count, 2); /* the node's hosts file is used */
 }
 
-static void a_pods_resolver_adds_to_the_nodes_or_stands_alone(void **state)
+static void dns_config_extends_or_replaces_node_resolver(void **state)
 {
     struct fixture *f = *state;
     char path[160];
@@ -270,20 +270,20 @@ static void a_pods_resolver_adds_to_the_nodes_or_stands_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_part_is_made_bound_and_left_when_the_pod_goes, setup,
+        cmocka_unit_test_setup_teardown(subpath_is_created_bound_and_outlives_pod, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_is_mounted_below_a_part_stays_mounted, setup,
+        cmocka_unit_test_setup_teardown(mounts_below_subpath_stay_mounted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(no_link_leads_out_of_a_volume, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_link_put_in_place_of_a_new_part_is_not_followed, setup,
+        cmocka_unit_test_setup_teardown(symlink_cannot_escape_volume, setup, teardown),
+        cmocka_unit_test_setup_teardown(symlink_swapped_for_new_subpath_is_not_followed, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(odd_mounts_are_refused_before_anything_is_touched, setup,
+        cmocka_unit_test_setup_teardown(invalid_mounts_are_rejected_at_planning, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(host_aliases_stand_behind_the_pods_own_name, setup,
+        cmocka_unit_test_setup_teardown(host_aliases_are_added_to_hosts_file, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_pod_finds_its_own_names_in_its_hosts_file, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_pods_resolver_adds_to_the_nodes_or_stands_alone, setup,
+        cmocka_unit_test_setup_teardown(dns_config_extends_or_replaces_node_resolver, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,13 +44,13 @@ struct fixture {
     const char *token;  /* ServiceAccount token; NULL if not issued yet */
 };
 
-static int get_token(void *ctx, const struct token_wish *wish, struct tt_str *ret_token,
+static int get_token(void *ctx, const struct token_spec *params, struct tt_str *ret_token,
                      struct tt_err *err)
 {
     const struct fixture *f = ctx;
-    assert_string_equal(wish->pod->uid, "u-1");
-    assert_true(tt_str_eq_c(wish->audience, "vault"));
-    assert_int_equal(wish->life_s, 900);
+    assert_string_equal(params->pod->uid, "u-1");
+    assert_true(tt_str_eq_c(params->audience, "vault"));
+    assert_int_equal(params->expiration_s, 900);
     *ret_token = tt_str_c(f->token);
     return f->token != NULL ? TT_OK : TT_FAIL(err, TT_EBUSY, "not there yet");
 }
@@ -157,7 +157,7 @@ static void needs_mounts(const struct fixture *f)
     }
 }
 
-static void secrets_lie_in_memory(void **state)
+static void secrets_are_kept_in_memory(void **state)
 {
     struct fixture *f = *state;
     struct statvfs fs;
@@ -204,7 +204,7 @@ static void a_changed_secret_replaces_the_old_in_the_same_mount(void **state)
     assert_holds(f, "keys/token", "two");
 }
 
-static void a_token_lies_in_memory_and_is_replaced_when_renewed(void **state)
+static void token_is_in_memory_and_replaced_on_renewal(void **state)
 {
     struct fixture *f = *state;
     struct stat st;
@@ -227,13 +227,13 @@ static void a_token_lies_in_memory_and_is_replaced_when_renewed(void **state)
     assert_holds(f, "access/token", "second.token");
 }
 
-static void a_secret_that_was_on_a_disk_is_taken_away(void **state)
+static void secret_left_on_disk_is_removed(void **state)
 {
     struct fixture *f = *state;
     char path[256];
     needs_mounts(f);
     path_of(f, "keys", path);
-    assert_int_equal(tt_dir_make(path, 0755, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0755, NULL), TT_OK);
     path_of(f, "keys/old", path);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("leak"), 0600, NULL), TT_OK);
     assert_int_equal(prepare(f, NULL), TT_OK);
@@ -243,7 +243,7 @@ static void a_secret_that_was_on_a_disk_is_taken_away(void **state)
     assert_false(tt_path_exists(path));
 }
 
-static void removal_takes_mounts_and_files(void **state)
+static void removal_deletes_mounts_and_files(void **state)
 {
     struct fixture *f = *state;
     char path[256];
@@ -261,7 +261,7 @@ static void removal_takes_mounts_and_files(void **state)
 
 /* Simulates mountPropagation: Bidirectional, with shared host directories of which one contains a
  * mount. */
-static void removal_leaves_what_containers_mounted_where_it_came_from(void **state)
+static void removal_keeps_sources_of_container_mounts(void **state)
 {
     struct fixture *f = *state;
     char path[256];
@@ -270,7 +270,7 @@ static void removal_leaves_what_containers_mounted_where_it_came_from(void **sta
     needs_mounts(f);
     (void)snprintf(node, sizeof node, "%s/a node\\", f->root); /* mount lists escape spaces */
     (void)snprintf(kept, sizeof kept, "%s/disk", node);
-    assert_int_equal(tt_dir_make(kept, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(kept, 0700, NULL), TT_OK);
     assert_int_equal(mount(f->root, f->root, NULL, MS_BIND, NULL), 0);
     assert_int_equal(mount(NULL, f->root, NULL, MS_SHARED, NULL), 0);
     assert_int_equal(prepare(f, NULL), TT_OK);
@@ -278,7 +278,7 @@ static void removal_leaves_what_containers_mounted_where_it_came_from(void **sta
     (void)snprintf(kept, sizeof kept, "%s/disk/kept", node);
     assert_int_equal(tt_file_write_atomic(kept, TT_STR("data"), 0600, NULL), TT_OK);
     path_of(f, "empty/a b/c", path);
-    assert_int_equal(tt_dir_make(path, 0700, NULL), TT_OK);
+    assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
     assert_int_equal(mount(node, path, NULL, MS_BIND | MS_REC, NULL), 0);
     path_of(f, "empty", path); /* shadows the previous mount */
     assert_int_equal(mount(node, path, NULL, MS_BIND | MS_REC, NULL), 0);
@@ -309,7 +309,7 @@ enum { PODS = 3, JOBS_PER_POD = 4, JOBS = PODS * JOBS_PER_POD };
 
 /* ---- claims ---- */
 
-struct shelf {
+struct fake_claim {
     struct claimed claimed; /* the claim's volume */
     bool is_known;          /* the servers have reported the claim */
 };
@@ -317,56 +317,56 @@ struct shelf {
 static int find_claim(void *ctx, struct tt_str ns, struct tt_str claim, struct claimed *ret_claimed,
                       struct tt_err *err)
 {
-    const struct shelf *shelf = ctx;
+    const struct fake_claim *fake_claim = ctx;
     assert_true(tt_str_eq_c(ns, "shop") && tt_str_eq_c(claim, "own"));
-    *ret_claimed = shelf->claimed;
-    return shelf->is_known ? TT_OK : TT_FAIL(err, TT_EBUSY, "not known yet");
+    *ret_claimed = fake_claim->claimed;
+    return fake_claim->is_known ? TT_OK : TT_FAIL(err, TT_EBUSY, "not known yet");
 }
 
-static int prepare_claim(const struct fixture *f, const struct pod *pod, struct shelf *shelf)
+static int prepare_claim(const struct fixture *f, const struct pod *pod, struct fake_claim *fake_claim)
 {
-    const struct env_context context = {.pod = pod, .claims = {find_claim, shelf}};
+    const struct env_context context = {.pod = pod, .claims = {find_claim, fake_claim}};
     TT_AUTO(volumes) plan = NULL;
     int r = volumes_plan(f->root, &context, &plan, NULL);
     return r == TT_OK ? volumes_apply(plan, NULL) : r;
 }
 
-static void what_a_claim_has_outlives_the_pod(void **state)
+static void claimed_volume_outlives_pod(void **state)
 {
     static const char json[] =
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"uid\":\"u-1\"},\"spec\":{"
         "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"volumes\":[{\"name\":\"data\","
         "\"persistentVolumeClaim\":{\"claimName\":\"own\"}}]}}";
     struct fixture *f = *state;
-    struct shelf shelf = {
-        .claimed = {.type = "", .is_made = true, .is_new = true, .size = INT64_MAX}};
+    struct fake_claim fake_claim = {
+        .claimed = {.type = "", .is_provisioned = true, .is_new = true, .size = INT64_MAX}};
     struct pod *pod;
     char directory[128];
     char path[256];
     assert_int_equal(pod_new(tt_str_c(json), &pod, NULL), TT_OK);
     (void)snprintf(directory, sizeof directory, "%s/volumes/v1", f->root);
-    shelf.claimed.directory = directory;
-    assert_int_equal(prepare_claim(f, pod, &shelf), TT_EBUSY);
-    shelf.is_known = true;
-    assert_int_equal(prepare_claim(f, pod, &shelf), TT_ENOSPACE);
+    fake_claim.claimed.directory = directory;
+    assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_EBUSY);
+    fake_claim.is_known = true;
+    assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_ENOSPACE);
     assert_false(tt_path_exists(directory));
-    shelf.claimed.size = 1;
-    assert_int_equal(prepare_claim(f, pod, &shelf), TT_OK);
+    fake_claim.claimed.size = 1;
+    assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_OK);
     path_of(f, "data/word", path);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("kept"), 0600, NULL), TT_OK);
-    shelf.is_known = false; /* servers unavailable: the volume stays usable */
-    assert_int_equal(prepare_claim(f, pod, &shelf), TT_OK);
+    fake_claim.is_known = false; /* servers unavailable: the volume stays usable */
+    assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_OK);
     assert_holds(f, "data/word", "kept");
     assert_int_equal(volumes_remove(f->root, "u-1", NULL), TT_OK);
     (void)snprintf(path, sizeof path, "%s/word", directory);
     assert_true(tt_path_exists(path));
     /* A missing directory, for example on an unmounted disk, is not recreated. */
-    shelf = (struct shelf){.claimed = {.directory = directory, .type = "", .is_made = true},
+    fake_claim = (struct fake_claim){.claimed = {.directory = directory, .type = "", .is_provisioned = true},
                            .is_known = true};
-    assert_int_equal(prepare_claim(f, pod, &shelf), TT_OK);
+    assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_OK);
     assert_int_equal(volumes_remove(f->root, "u-1", NULL), TT_OK);
     assert_int_equal(tt_dir_remove_tree(directory, NULL), TT_OK);
-    assert_int_equal(prepare_claim(f, pod, &shelf), TT_ENOTFOUND);
+    assert_int_equal(prepare_claim(f, pod, &fake_claim), TT_ENOTFOUND);
     assert_false(tt_path_exists(directory));
     pod_unref(pod);
 }
@@ -380,7 +380,7 @@ struct jobs {
     pthread_barrier_t together; /* waits for one job of each pod */
     pthread_mutex_t lock;       /* guards inside and overlapped */
     int inside[PODS];           /* jobs running now */
-    bool overtaken;             /* two jobs of one pod ran concurrently */
+    bool overlapped;             /* two jobs of one pod ran concurrently */
 };
 
 static int fail_odd(struct files_job *job, struct tt_err *err)
@@ -388,7 +388,7 @@ static int fail_odd(struct files_job *job, struct tt_err *err)
     struct jobs *jobs = job->ctx;
     int *inside = &jobs->inside[(job - jobs->job) / JOBS_PER_POD];
     (void)pthread_mutex_lock(&jobs->lock);
-    jobs->overtaken = jobs->overtaken || ++*inside > 1;
+    jobs->overlapped = jobs->overlapped || ++*inside > 1;
     (void)pthread_mutex_unlock(&jobs->lock);
     (void)pthread_barrier_wait(&jobs->together); /* forces maximum concurrency */
     (void)pthread_mutex_lock(&jobs->lock);
@@ -433,7 +433,7 @@ static void jobs_of_a_pod_keep_their_order(void **state)
     jobs->loop = tt_loop_new(&config, NULL);
     tt_loop_run_here(jobs->loop);
     assert_int_equal(jobs->done, JOBS);
-    assert_false(jobs->overtaken);
+    assert_false(jobs->overlapped);
     tt_loop_free(jobs->loop);
     (void)pthread_barrier_destroy(&jobs->together);
     (void)pthread_mutex_destroy(&jobs->lock);
@@ -445,13 +445,13 @@ static void jobs_of_a_pod_keep_their_order(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(secrets_lie_in_memory),
-        TEST(what_a_claim_has_outlives_the_pod),
+        TEST(secrets_are_kept_in_memory),
+        TEST(claimed_volume_outlives_pod),
         TEST(a_changed_secret_replaces_the_old_in_the_same_mount),
-        TEST(a_token_lies_in_memory_and_is_replaced_when_renewed),
-        TEST(a_secret_that_was_on_a_disk_is_taken_away),
-        TEST(removal_takes_mounts_and_files),
-        TEST(removal_leaves_what_containers_mounted_where_it_came_from),
+        TEST(token_is_in_memory_and_replaced_on_renewal),
+        TEST(secret_left_on_disk_is_removed),
+        TEST(removal_deletes_mounts_and_files),
+        TEST(removal_keeps_sources_of_container_mounts),
         TEST(an_unknown_secret_is_waited_for),
         cmocka_unit_test(jobs_of_a_pod_keep_their_order),
     };

@@ -86,14 +86,14 @@ static void a_live_namespace_becomes_a_compare(void **state)
     assert_int_equal(b->admission.compares[0].mod_revision, 1);
 }
 
-static void only_the_mark_itself_makes_a_namespace_dying(void **state)
+static void only_deletion_timestamp_marks_namespace_terminating(void **state)
 {
     struct bench *b = *state;
     struct tt_object cm = object(b, "configmaps", "{\"metadata\":{\"name\":\"x\"}}");
     assert_int_equal(tt_admit_namespace(&b->admission, &cm, TT_STR("noted"), NULL), TT_OK);
 }
 
-static void absent_and_dying_namespaces_take_nothing(void **state)
+static void missing_and_terminating_namespaces_reject_objects(void **state)
 {
     struct bench *b = *state;
     struct tt_object cm = object(b, "configmaps", "{\"metadata\":{\"name\":\"x\"}}");
@@ -103,7 +103,7 @@ static void absent_and_dying_namespaces_take_nothing(void **state)
 }
 
 /* Exceeding the limit on compares fails that write and does not abort the server. */
-static void a_write_relies_on_so_many_rows_and_no_more(void **state)
+static void compares_per_write_are_limited(void **state)
 {
     struct bench *b = *state;
     char keys[TT_ADMISSION_COMPARES_MAX + 1][16];
@@ -117,7 +117,7 @@ static void a_write_relies_on_so_many_rows_and_no_more(void **state)
     assert_int_equal(b->admission.compare_count, TT_ADMISSION_COMPARES_MAX);
 }
 
-static void a_granted_name_binds(void **state)
+static void grant_restricts_object_name(void **state)
 {
     struct bench *b = *state;
     struct tt_object node = object(b, "nodes", "{\"metadata\":{\"name\":\"n2\"}}");
@@ -132,13 +132,13 @@ static void a_granted_name_binds(void **state)
     "{\"metadata\":{\"name\":\"e\",\"namespace\":\"live\"" bond                                    \
     "},\"involvedObject\":" POD("\"live\"", "mine") "}"
 
-static void events_are_about_own_things_only(void **state)
+static void agent_events_cover_only_own_node_and_pods(void **state)
 {
     struct bench *b = *state;
     static const struct {
         const char *ns;
         const char *about;
-        const char *refusal; /* expected error text; NULL if allowed */
+        const char *rejection; /* expected error text; NULL if allowed */
     } cases[] = {
         {"default", "{\"kind\":\"Node\",\"name\":\"n1\"}", NULL},
         {"live", "{\"kind\":\"Node\",\"name\":\"n1\"}", "in the namespace \"default\""},
@@ -160,8 +160,8 @@ static void events_are_about_own_things_only(void **state)
         struct tt_err err;
         tt_err_init(&err);
         assert_int_equal(tt_admit_grant(&b->admission, &event, &err),
-                         cases[i].refusal ? TT_EFORBIDDEN : TT_OK);
-        assert_true(!cases[i].refusal || strstr(tt_err_cause(&err), cases[i].refusal));
+                         cases[i].rejection ? TT_EFORBIDDEN : TT_OK);
+        assert_true(!cases[i].rejection || strstr(tt_err_cause(&err), cases[i].rejection));
     }
 }
 
@@ -179,7 +179,7 @@ static int report(struct bench *b, const char *name, const char *message)
     return r ? r : tt_admit_own_event_create(&b->admission, &event, NULL);
 }
 
-static void an_agent_reports_only_so_much(void **state)
+static void agent_event_size_and_count_are_limited(void **state)
 {
     struct bench *b = *state;
     char *long_message = tt_arena_alloc(b->arena, 10001);
@@ -188,7 +188,7 @@ static void an_agent_reports_only_so_much(void **state)
     long_message[10000] = '\0';
     b->admission.grant.event_node = TT_STR("n1");
     assert_int_equal(report(b, "n1.1", "short"), TT_OK);
-    assert_true(tt_str_eq_c(b->admission.also[0].key, "t/reporters/n1")); /* serializes the node's reports */
+    assert_true(tt_str_eq_c(b->admission.extra_ops[0].key, "t/reporters/n1")); /* serializes the node's reports */
     assert_int_equal(b->admission.compare_count, 1);
     assert_int_equal(report(b, "n1.1", long_message), TT_EFORBIDDEN);
     assert_int_equal(report(b, "n10", "hidden from the count"), TT_EFORBIDDEN);
@@ -206,12 +206,12 @@ static void an_agent_reports_only_so_much(void **state)
 }
 
 /* Finalizers and owner references are rejected on create and on update. */
-static void an_agents_event_holds_and_belongs_to_nothing(void **state)
+static void agent_events_cannot_have_finalizers_or_owners(void **state)
 {
     struct bench *b = *state;
     static const struct {
-        const char *bond;
-        const char *refusal; /* expected error text; NULL if allowed */
+        const char *extra_metadata;
+        const char *rejection; /* expected error text; NULL if allowed */
     } cases[] = {
         {"", NULL},
         {",\"finalizers\":[],\"ownerReferences\":[]", NULL},
@@ -223,17 +223,17 @@ static void an_agents_event_holds_and_belongs_to_nothing(void **state)
     struct tt_object plain = object(b, "events", EVENT(""));
     b->subject.kind = TT_SUBJECT_AGENT;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        char *json = tt_arena_printf(b->arena, EVENT("%s"), cases[i].bond);
+        char *json = tt_arena_printf(b->arena, EVENT("%s"), cases[i].extra_metadata);
         assert_non_null(json);
         struct tt_object event = object(b, "events", json);
         struct tt_err err;
         b->admission.grant.event_node = TT_STR("n1");
         tt_err_init(&err);
         assert_int_equal(tt_admit_grant(&b->admission, &event, &err),
-                         cases[i].refusal ? TT_EFORBIDDEN : TT_OK);
-        assert_true(!cases[i].refusal || strstr(tt_err_cause(&err), cases[i].refusal));
+                         cases[i].rejection ? TT_EFORBIDDEN : TT_OK);
+        assert_true(!cases[i].rejection || strstr(tt_err_cause(&err), cases[i].rejection));
         assert_int_equal(tt_admit_update(&b->admission, &plain, &event, NULL),
-                         cases[i].refusal ? TT_EFORBIDDEN : TT_OK);
+                         cases[i].rejection ? TT_EFORBIDDEN : TT_OK);
         b->admission.grant.event_node = TT_STR_NONE; /* not an agent's request */
         assert_int_equal(tt_admit_grant(&b->admission, &event, NULL), TT_OK);
         assert_int_equal(tt_admit_update(&b->admission, &plain, &event, NULL), TT_OK);
@@ -243,7 +243,7 @@ static void an_agents_event_holds_and_belongs_to_nothing(void **state)
 #define NODE(labels, spec)                                                                         \
     "{\"metadata\":{\"name\":\"n1\",\"labels\":{" labels "}},\"spec\":{" spec "}}"
 
-static int create(struct bench *b, struct tt_object *made, const char *ns)
+static int create(struct bench *b, struct tt_object *created, const char *ns)
 {
     const struct tt_object_create params = {.ns = tt_str_c(ns),
                                             .now_ms = 1000000,
@@ -253,10 +253,10 @@ static int create(struct bench *b, struct tt_object *made, const char *ns)
     tt_issues_init(&causes, b->arena);
     b->admission.causes = &causes;
     b->admission.compare_count = 0;
-    return tt_admit_create(&b->admission, made, &params, NULL);
+    return tt_admit_create(&b->admission, created, &params, NULL);
 }
 
-static void whoever_creates_gets_what_the_kind_has_by_nature(void **state)
+static void kind_defaults_apply_to_internal_creates(void **state)
 {
     struct bench *b = *state;
     struct tt_object ns = object(b, "namespaces", "{\"metadata\":{\"name\":\"new\"}}");
@@ -272,7 +272,7 @@ static void whoever_creates_gets_what_the_kind_has_by_nature(void **state)
     assert_int_equal(b->admission.compare_count, 1); /* compare on its Namespace */
 }
 
-static void a_refusal_tells_that_it_is_about_the_namespace(void **state)
+static void namespace_rejection_reports_its_cause(void **state)
 {
     struct bench *b = *state;
     struct tt_object cm = object(b, "configmaps", "{\"metadata\":{\"name\":\"x\"}}");
@@ -280,11 +280,11 @@ static void a_refusal_tells_that_it_is_about_the_namespace(void **state)
     assert_true(tt_str_eq_c(b->admission.missing_ns, "none"));
     cm = object(b, "configmaps", "{\"metadata\":{\"name\":\"x\"}}");
     assert_int_equal(create(b, &cm, "dying"), TT_EFORBIDDEN);
-    assert_true(b->admission.ns_is_ending && b->admission.missing_ns.len == 0);
+    assert_true(b->admission.ns_is_terminating && b->admission.missing_ns.len == 0);
     assert_int_equal(b->admission.causes->items[0].kind, TT_ISSUE_TERMINATING);
 }
 
-static void an_agent_registers_with_labels_that_are_its_own(void **state)
+static void agent_cannot_register_restricted_labels(void **state)
 {
     struct bench *b = *state;
     static const struct {
@@ -317,12 +317,12 @@ static void an_agent_registers_with_labels_that_are_its_own(void **state)
     }
 }
 
-static void an_agent_changes_of_its_node_what_is_its_own(void **state)
+static void agent_node_updates_are_restricted(void **state)
 {
     struct bench *b = *state;
     static const struct {
         const char *json;
-        const char *refusal; /* expected error text; NULL if allowed */
+        const char *rejection; /* expected error text; NULL if allowed */
     } cases[] = {
         {NODE("\"a\":\"1\"", "\"taints\":[{\"key\":\"a\"}]"), NULL},
         {"{\"metadata\":{\"name\":\"n1\",\"labels\":{\"a\":\"1\"},\"finalizers\":[],"
@@ -345,14 +345,14 @@ static void an_agent_changes_of_its_node_what_is_its_own(void **state)
         tt_err_init(&err);
         b->subject.kind = TT_SUBJECT_AGENT;
         assert_int_equal(tt_admit_update(&b->admission, &node, &old, &err),
-                         cases[i].refusal ? TT_EFORBIDDEN : TT_OK);
-        assert_true(!cases[i].refusal || strstr(tt_err_cause(&err), cases[i].refusal));
+                         cases[i].rejection ? TT_EFORBIDDEN : TT_OK);
+        assert_true(!cases[i].rejection || strstr(tt_err_cause(&err), cases[i].rejection));
         b->subject.kind = TT_SUBJECT_USER;
         assert_int_equal(tt_admit_update(&b->admission, &node, &old, NULL), TT_OK);
     }
 }
 
-static void a_site_says_only_so_much(void **state)
+static void site_status_size_is_limited(void **state)
 {
     struct bench *b = *state;
     static const int sizes[] = {1000, 20000};
@@ -361,8 +361,8 @@ static void a_site_says_only_so_much(void **state)
     for (size_t i = 0; i < 2; i++) {
         TT_AUTO_FREE char *json = tt_xasprintf(
             "{\"metadata\":{\"name\":\"x\"},\"status\":{\"phase\":\"%0*d\"}}", sizes[i], 0);
-        struct tt_object told = object(b, "nodes", json);
-        assert_int_equal(tt_admit_status(&b->admission, &told, &told, NULL), codes[i]);
+        struct tt_object reported = object(b, "nodes", json);
+        assert_int_equal(tt_admit_status(&b->admission, &reported, &reported, NULL), codes[i]);
     }
     b->subject.kind = TT_SUBJECT_USER;
 }
@@ -371,12 +371,12 @@ static int read_options(struct bench *b, const char *json, struct tt_delete_opti
 {
     yyjson_mut_doc *doc = NULL;
     assert_int_equal(
-        tt_json_parse(b->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+        tt_json_parse(b->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
         TT_OK);
     return tt_delete_options_read(yyjson_mut_doc_get_root(doc), ret, NULL);
 }
 
-static void delete_options_are_read_or_refused(void **state)
+static void delete_options_are_parsed_and_validated(void **state)
 {
     struct bench *b = *state;
     struct tt_delete_options options;
@@ -417,7 +417,7 @@ static void preconditions_and_protection_come_first(void **state)
 }
 
 /* Deleting the state would leave Terraform's resources running, with no way to destroy them. */
-static void a_namespace_keeps_what_terraform_still_manages(void **state)
+static void terraform_state_blocks_namespace_deletion(void **state)
 {
     struct bench *b = *state;
     struct tt_object busy = object(b, "namespaces", "{\"metadata\":{\"name\":\"busy\"}}");
@@ -434,32 +434,32 @@ static void a_namespace_keeps_what_terraform_still_manages(void **state)
 }
 
 /* Workflows cannot write kinds that clients cannot create, regardless of their author. */
-static void a_workflow_touches_no_terraform_state(void **state)
+static void workflow_cannot_write_terraform_state(void **state)
 {
-    static const char *const wishes[] = {"object:apply", "object:delete"};
+    static const char *const task_resources[] = {"object:apply", "object:delete"};
     struct bench *b = *state;
     const struct tt_kind *kind =
         tt_kinds_kind(b->kinds, TT_STR("workflow.tutti.dev/v1"), TT_STR("StateMachine"));
     b->admission.kinds = b->kinds;
-    for (size_t i = 0; i < sizeof wishes / sizeof wishes[0]; i++) {
-        struct tt_object machine;
+    for (size_t i = 0; i < sizeof task_resources / sizeof task_resources[0]; i++) {
+        struct tt_object state_machine;
         struct tt_err err;
         tt_err_init(&err);
         TT_AUTO_FREE char *json = tt_xasprintf(
             "{\"metadata\":{\"name\":\"m\",\"namespace\":\"live\"},\"spec\":{\"definition\":"
             "\"{\\\"Resource\\\":\\\"%s\\\",\\\"Parameters\\\":{\\\"apiVersion\\\":"
             "\\\"infra.tutti.dev/v1\\\",\\\"kind\\\":\\\"TerraformState\\\"}}\"}}",
-            wishes[i]);
-        assert_int_equal(tt_object_stored(kind, b->arena, tt_str_c(json), 0, &machine, NULL),
+            task_resources[i]);
+        assert_int_equal(tt_object_stored(kind, b->arena, tt_str_c(json), 0, &state_machine, NULL),
                          TT_OK);
-        assert_int_equal(admission_state_machine_plugin.on_create(&b->admission, &machine, &err),
+        assert_int_equal(admission_state_machine_plugin.on_create(&b->admission, &state_machine, &err),
                          TT_EFORBIDDEN);
         assert_non_null(strstr(tt_err_cause(&err), "is refused: workflows do not make those"));
     }
 }
 
 /* The policy applies to every creator, and to ephemeral containers added to a running pod. */
-static void a_namespace_says_what_pods_may_ask_of_nodes(void **state)
+static void namespace_labels_enforce_pod_security(void **state)
 {
     static const char *const specs[][2] = {
         {"live", "{\"hostPID\":true}"},
@@ -477,7 +477,7 @@ static void a_namespace_says_what_pods_may_ask_of_nodes(void **state)
         assert_int_equal(admission_pod_security_plugin.on_create(&b->admission, &pod, NULL),
                          i == 1 ? TT_EFORBIDDEN : TT_OK);
     }
-    assert_true(tt_str_eq_c(causes.refusal,
+    assert_true(tt_str_eq_c(causes.rejection,
                             "pods \"x\" is forbidden: violates PodSecurity \"baseline:latest\": "
                             "host namespaces (pod must not set hostPID)"));
     assert_int_equal(b->admission.compare_count, 1); /* the label can change concurrently */
@@ -494,7 +494,7 @@ static void a_namespace_says_what_pods_may_ask_of_nodes(void **state)
                      TT_OK);
     assert_int_equal(admission_pod_security_plugin.on_update(&b->admission, &debugged, &old, NULL),
                      TT_EFORBIDDEN);
-    assert_int_equal(tt_admission_wished(&b->admission, &old), TT_POD_RESTRICTED);
+    assert_int_equal(tt_admission_warn_level(&b->admission, &old), TT_POD_RESTRICTED);
 }
 
 static void delete_pod(struct bench *b, const char *spec, const struct tt_delete_options *options,
@@ -511,7 +511,7 @@ static void delete_pod(struct bench *b, const char *spec, const struct tt_delete
     assert_true(at.len > 3 && memcmp(at.ptr, "197", 3) == 0); /* the test clock is in 1970 */
 }
 
-static void a_grace_period_without_end_has_one(void **state)
+static void grace_period_is_capped(void **state)
 {
     struct bench *b = *state;
     struct tt_delete_options options = {.has_grace = true, .grace_s = 7};
@@ -541,7 +541,7 @@ static void secrets_are_never_stored_plain(void **state)
 
 /* Without a key, a payload that needs encryption at rest is rejected; others are stored in
  * plaintext. */
-static void a_delivery_is_as_secret_as_what_it_carries(void **state)
+static void delivery_encryption_follows_its_payload(void **state)
 {
     struct bench *b = *state;
     static const struct {
@@ -570,26 +570,26 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_live_namespace_becomes_a_compare),
-        TEST(only_the_mark_itself_makes_a_namespace_dying),
-        TEST(absent_and_dying_namespaces_take_nothing),
-        TEST(a_write_relies_on_so_many_rows_and_no_more),
-        TEST(a_granted_name_binds),
-        TEST(events_are_about_own_things_only),
-        TEST(an_agent_reports_only_so_much),
-        TEST(a_site_says_only_so_much),
-        TEST(an_agents_event_holds_and_belongs_to_nothing),
-        TEST(whoever_creates_gets_what_the_kind_has_by_nature),
-        TEST(a_refusal_tells_that_it_is_about_the_namespace),
-        TEST(an_agent_registers_with_labels_that_are_its_own),
-        TEST(an_agent_changes_of_its_node_what_is_its_own),
-        TEST(delete_options_are_read_or_refused),
+        TEST(only_deletion_timestamp_marks_namespace_terminating),
+        TEST(missing_and_terminating_namespaces_reject_objects),
+        TEST(compares_per_write_are_limited),
+        TEST(grant_restricts_object_name),
+        TEST(agent_events_cover_only_own_node_and_pods),
+        TEST(agent_event_size_and_count_are_limited),
+        TEST(site_status_size_is_limited),
+        TEST(agent_events_cannot_have_finalizers_or_owners),
+        TEST(kind_defaults_apply_to_internal_creates),
+        TEST(namespace_rejection_reports_its_cause),
+        TEST(agent_cannot_register_restricted_labels),
+        TEST(agent_node_updates_are_restricted),
+        TEST(delete_options_are_parsed_and_validated),
         TEST(preconditions_and_protection_come_first),
-        TEST(a_namespace_keeps_what_terraform_still_manages),
-        TEST(a_workflow_touches_no_terraform_state),
-        TEST(a_namespace_says_what_pods_may_ask_of_nodes),
-        TEST(a_grace_period_without_end_has_one),
+        TEST(terraform_state_blocks_namespace_deletion),
+        TEST(workflow_cannot_write_terraform_state),
+        TEST(namespace_labels_enforce_pod_security),
+        TEST(grace_period_is_capped),
         TEST(secrets_are_never_stored_plain),
-        TEST(a_delivery_is_as_secret_as_what_it_carries),
+        TEST(delivery_encryption_follows_its_payload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -82,7 +82,7 @@ static int create(struct bench *b, struct tt_object *ret_map, struct tt_err *err
                                          .reviews = &b->reviews,
                                          .causes = causes,
                                          .now_ms = 1000000};
-    assert_int_equal(tt_webhooks_follow(&b->webhooks, b->admission.version, NULL), TT_OK);
+    assert_int_equal(tt_webhooks_refresh(&b->webhooks, b->admission.version, NULL), TT_OK);
     tt_reviews_begin(&b->reviews, &b->webhooks);
     const struct tt_kind *kind =
         tt_kinds_resource(b->kinds, TT_STR(""), TT_STR("v1"), TT_STR("configmaps"));
@@ -100,7 +100,7 @@ static int create(struct bench *b, struct tt_object *ret_map, struct tt_err *err
 
 /* Completes the next pending call with `response`, the JSON members of its response. Returns the
  * request body, allocated in the arena. */
-static const char *answer(struct bench *b, const char *response)
+static const char *respond(struct bench *b, const char *response)
 {
     struct tt_webhook_call *call = tt_reviews_take(&b->reviews);
     assert_non_null(call);
@@ -110,24 +110,24 @@ static const char *answer(struct bench *b, const char *response)
                                  "\"admission.k8s.io/v1\",\"response\":{\"uid\":\"%.*s\",%s}}",
                                  TT_STR_ARG(uid), response);
     assert_non_null(text);
-    call->answer = tt_str_c(text);
-    const char *asked = tt_arena_strndup(b->arena, call->body.ptr, call->body.len);
-    tt_reviews_answer(&b->reviews, call);
-    return asked;
+    call->response = tt_str_c(text);
+    const char *request = tt_arena_strndup(b->arena, call->body.ptr, call->body.len);
+    tt_reviews_complete(&b->reviews, call);
+    return request;
 }
 
 /* Fails the only pending call with a timeout. */
-static void answer_nothing(struct bench *b)
+static void time_out_call(struct bench *b)
 {
     struct tt_webhook_call *call = tt_reviews_take(&b->reviews);
     assert_non_null(call);
-    assert_null(b->reviews.wanted);
+    assert_null(b->reviews.pending);
     call->code = TT_ETIMEOUT;
     (void)snprintf(call->message, sizeof call->message, "context deadline exceeded");
-    tt_reviews_answer(&b->reviews, call);
+    tt_reviews_complete(&b->reviews, call);
 }
 
-static void without_webhooks_nobody_is_asked(void **state)
+static void no_call_without_matching_webhook(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
@@ -146,42 +146,42 @@ static void a_mutating_webhook_changes_what_is_written(void **state)
     put(b, CONFIGURATION("mutatingwebhookconfigurations", "a"),
         ALL(WEBHOOK("add.example.com", RULE("CREATE", "configmaps"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    assert_int_equal(b->reviews.wanted->timeout_ms, 3000);
-    assert_true(tt_str_eq_c(b->reviews.wanted->place.ca_pem, "a"));
+    assert_int_equal(b->reviews.pending->timeout_ms, 3000);
+    assert_true(tt_str_eq_c(b->reviews.pending->endpoint.ca_pem, "a"));
     /* [{"op":"add","path":"/data/x","value":"y"},{"op":"add","path":"/wrong","value":1}] */
-    const char *asked = answer(
+    const char *request = respond(
         b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJhZGQiLCJwYXRoIjoi"
            "L2RhdGEveCIsInZhbHVlIjoieSJ9LHsib3AiOiJhZGQiLCJwYXRoIjoiL3dyb25nIiwidmFsdWUiOjF9XQ==\","
            "\"warnings\":[\"mind the gap\"]");
-    assert_non_null(strstr(asked, "\"operation\":\"CREATE\""));
-    assert_non_null(strstr(asked, "\"data\":{\"k\":\"v\"}"));
+    assert_non_null(strstr(request, "\"operation\":\"CREATE\""));
+    assert_non_null(strstr(request, "\"data\":{\"k\":\"v\"}"));
     assert_int_equal(create(b, &map, NULL), TT_OK);
     assert_true(tt_str_eq_c(tt_json_mut_get_str(map.root, "data.x"), "y"));
     assert_null(tt_json_mut_get(map.root, "wrong")); /* a ConfigMap has no such field */
     assert_int_equal(b->warnings.count, 1);
 }
 
-static void an_answer_counts_for_its_question_only(void **state)
+static void response_applies_only_to_identical_request(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
     put(b, CONFIGURATION("validatingwebhookconfigurations", "a"),
         ALL(WEBHOOK("judge.example.com", RULE("CREATE", "*"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    (void)answer(b, "\"allowed\":true");
+    (void)respond(b, "\"allowed\":true");
     assert_int_equal(create(b, &map, NULL), TT_OK);
     /* A mutating webhook now changes the object, so the earlier response no longer applies. */
     put(b, CONFIGURATION("mutatingwebhookconfigurations", "a"),
         ALL(WEBHOOK("add.example.com", RULE("CREATE", "configmaps"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    (void)answer(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJhZGQiLCJw"
+    (void)respond(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJhZGQiLCJw"
                     "YXRoIjoiL2RhdGEveCIsInZhbHVlIjoieSJ9XQ==\"");
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    assert_non_null(strstr(answer(b, "\"allowed\":true"), "\"x\":\"y\""));
+    assert_non_null(strstr(respond(b, "\"allowed\":true"), "\"x\":\"y\""));
     assert_int_equal(create(b, &map, NULL), TT_OK);
 }
 
-static void a_refusal_has_the_webhooks_words(void **state)
+static void denial_includes_webhook_message(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
@@ -191,14 +191,14 @@ static void a_refusal_has_the_webhooks_words(void **state)
                                                                        RULE("CREATE", "*"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     assert_int_equal(b->reviews.count, 2); /* both are called in parallel */
-    (void)answer(b, "\"allowed\":true");
-    (void)answer(b, "\"allowed\":false,\"status\":{\"code\":403,\"message\":\"not here\"}");
+    (void)respond(b, "\"allowed\":true");
+    (void)respond(b, "\"allowed\":false,\"status\":{\"code\":403,\"message\":\"not here\"}");
     assert_int_equal(create(b, &map, &err), TT_EFORBIDDEN);
     assert_non_null(strstr(tt_err_cause(&err), "denied the request: not here"));
-    assert_true(b->reviews.refusal.len > 0);
+    assert_true(b->reviews.rejection.len > 0);
 }
 
-static void a_webhook_that_is_down_refuses_unless_it_is_optional(void **state)
+static void unreachable_webhook_follows_failure_policy(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
@@ -206,31 +206,31 @@ static void a_webhook_that_is_down_refuses_unless_it_is_optional(void **state)
     put(b, CONFIGURATION("validatingwebhookconfigurations", "a"),
         ALL(WEBHOOK("down.example.com", RULE("CREATE", "configmaps"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    answer_nothing(b);
+    time_out_call(b);
     assert_int_equal(create(b, &map, &err), TT_EINTERNAL);
     assert_non_null(strstr(tt_err_cause(&err), "failed calling webhook \"down.example.com\""));
     put(b, CONFIGURATION("validatingwebhookconfigurations", "a"),
         ALL(WEBHOOK("down.example.com", RULE("CREATE", "configmaps"),
                     ",\"failurePolicy\":\"Ignore\"")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    answer_nothing(b);
+    time_out_call(b);
     assert_int_equal(create(b, &map, NULL), TT_OK);
 }
 
-static void what_is_no_answer_counts_as_none(void **state)
+static void malformed_response_is_a_call_failure(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
-    static const char *const answers[] = {
+    static const char *const responses[] = {
         "\"allowed\":true,\"patch\":\"W10=\"", /* no patchType */
         "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"?\"",
         "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"bm8ganNvbg==\"", /* not JSON */
     };
-    for (size_t i = 0; i < sizeof answers / sizeof answers[0]; i++) {
+    for (size_t i = 0; i < sizeof responses / sizeof responses[0]; i++) {
         put(b, CONFIGURATION("mutatingwebhookconfigurations", "a"),
             ALL(WEBHOOK("odd.example.com", RULE("CREATE", "configmaps"), "")));
         assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-        (void)answer(b, answers[i]);
+        (void)respond(b, responses[i]);
         assert_int_equal(create(b, &map, NULL), TT_EINTERNAL);
     }
 }
@@ -261,7 +261,7 @@ static void selectors_choose_namespaces_and_objects(void **state)
     }
 }
 
-static void who_asks_for_it_sees_what_others_changed_behind_it(void **state)
+static void reinvocation_sees_later_mutations(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
@@ -271,12 +271,12 @@ static void who_asks_for_it_sees_what_others_changed_behind_it(void **state)
             ",\"reinvocationPolicy\":\"IfNeeded\"") "," WEBHOOK("second.example.com",
                                                                 RULE("CREATE", "configmaps"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    (void)answer(b, "\"allowed\":true");
+    (void)respond(b, "\"allowed\":true");
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    (void)answer(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJhZGQiLCJw"
+    (void)respond(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJhZGQiLCJw"
                     "YXRoIjoiL2RhdGEveCIsInZhbHVlIjoieSJ9XQ==\"");
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
-    assert_non_null(strstr(answer(b, "\"allowed\":true"), "\"x\":\"y\""));
+    assert_non_null(strstr(respond(b, "\"allowed\":true"), "\"x\":\"y\""));
     assert_int_equal(create(b, &map, NULL), TT_OK);
 }
 
@@ -288,14 +288,14 @@ static void a_webhook_does_not_rename(void **state)
         ALL(WEBHOOK("name.example.com", RULE("CREATE", "configmaps"), "")));
     assert_int_equal(create(b, &map, NULL), TT_EPENDING);
     /* [{"op":"replace","path":"/metadata/name","value":"z"}] */
-    (void)answer(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJyZXBsYWNl"
+    (void)respond(b, "\"allowed\":true,\"patchType\":\"JSONPatch\",\"patch\":\"W3sib3AiOiJyZXBsYWNl"
                     "IiwicGF0aCI6Ii9tZXRhZGF0YS9uYW1lIiwidmFsdWUiOiJ6In1d\"");
     assert_int_equal(create(b, &map, NULL), TT_EINTERNAL);
 }
 
 #define CONDITION(text) ",\"matchConditions\":[{\"name\":\"c\",\"expression\":\"" text "\"}]"
 
-static void a_webhook_is_asked_when_its_conditions_hold(void **state)
+static void match_conditions_gate_webhook_call(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
@@ -318,7 +318,7 @@ static void a_webhook_is_asked_when_its_conditions_hold(void **state)
                                 "\"object.data.size()\"}],\"validations\":[" rules "]}}"
 #define BINDING(more) "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"policyName\":\"p\"" more "}}"
 
-static void a_policy_refuses_what_breaks_it_once_it_is_bound(void **state)
+static void bound_policy_rejects_violations(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
@@ -332,7 +332,7 @@ static void a_policy_refuses_what_breaks_it_once_it_is_bound(void **state)
     put(b, CONFIGURATION("validatingadmissionpolicybindings", "b"),
         BINDING(",\"validationActions\":[\"Deny\"]"));
     assert_int_equal(create(b, &map, &err), TT_EINVALID);
-    assert_true(tt_str_eq_c(b->reviews.refusal,
+    assert_true(tt_str_eq_c(b->reviews.rejection,
                             "configmaps \"m\" is forbidden: ValidatingAdmissionPolicy 'p' with "
                             "binding 'b' denied request: not in live"));
     put(b, CONFIGURATION("validatingadmissionpolicybindings", "b"),
@@ -380,7 +380,7 @@ static int register_webhook(struct bench *b, int count, struct tt_err *err)
 }
 
 /* Storing it would make every later write in the cluster fail. */
-static void what_servers_could_not_read_is_not_stored(void **state)
+static void unloadable_configuration_is_rejected(void **state)
 {
     struct bench *b = *state;
     struct tt_object map;
@@ -397,7 +397,7 @@ static void what_servers_could_not_read_is_not_stored(void **state)
            "\"validationActions\":[\"Deny\"]" more "}}")
 
 /* Policy messages can reveal the parameters. */
-static void who_names_parameters_may_read_them(void **state)
+static void param_ref_requires_read_permission(void **state)
 {
     struct bench *b = *state;
     const struct tt_subject subject = {.kind = TT_SUBJECT_USER};
@@ -416,24 +416,24 @@ static void who_names_parameters_may_read_them(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(without_webhooks_nobody_is_asked, setup, teardown),
+        cmocka_unit_test_setup_teardown(no_call_without_matching_webhook, setup, teardown),
         cmocka_unit_test_setup_teardown(a_mutating_webhook_changes_what_is_written, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(an_answer_counts_for_its_question_only, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_refusal_has_the_webhooks_words, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_webhook_that_is_down_refuses_unless_it_is_optional, setup,
+        cmocka_unit_test_setup_teardown(response_applies_only_to_identical_request, setup, teardown),
+        cmocka_unit_test_setup_teardown(denial_includes_webhook_message, setup, teardown),
+        cmocka_unit_test_setup_teardown(unreachable_webhook_follows_failure_policy, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_is_no_answer_counts_as_none, setup, teardown),
+        cmocka_unit_test_setup_teardown(malformed_response_is_a_call_failure, setup, teardown),
         cmocka_unit_test_setup_teardown(selectors_choose_namespaces_and_objects, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_asks_for_it_sees_what_others_changed_behind_it, setup,
+        cmocka_unit_test_setup_teardown(reinvocation_sees_later_mutations, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_webhook_does_not_rename, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_webhook_is_asked_when_its_conditions_hold, setup,
+        cmocka_unit_test_setup_teardown(match_conditions_gate_webhook_call, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_policy_refuses_what_breaks_it_once_it_is_bound, setup,
+        cmocka_unit_test_setup_teardown(bound_policy_rejects_violations, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_servers_could_not_read_is_not_stored, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_names_parameters_may_read_them, setup, teardown),
+        cmocka_unit_test_setup_teardown(unloadable_configuration_is_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(param_ref_requires_read_permission, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,7 +20,7 @@ static struct tt_peer_identity peer(enum tt_role role, const char *name, const c
     return identity;
 }
 
-static int ask(const struct tt_peer_identity *identity, struct tt_auth_request request,
+static int authorize(const struct tt_peer_identity *identity, struct tt_auth_request request,
                struct tt_version *version, struct tt_err *err)
 {
     struct tt_subject subject;
@@ -31,7 +31,7 @@ static int ask(const struct tt_peer_identity *identity, struct tt_auth_request r
     store_fixture_init(&fixture);
     struct tt_rbac *rbac = default_rbac(&fixture);
     const struct tt_auth_basis basis = {version, rbac};
-    int r = tt_authorise(&subject, &request, &basis, &grant, err);
+    int r = tt_authorize(&subject, &request, &basis, &grant, err);
     tt_rbac_unref(rbac);
     store_fixture_fini(&fixture);
     tt_arena_free(arena);
@@ -51,50 +51,50 @@ static struct tt_auth_request on(enum tt_verb verb, const char *resource, const 
                                     .selector_node = TT_STR("")};
 }
 
-static void nobody_may_do_anything_by_default(void **state)
+static void access_is_denied_by_default(void **state)
 {
     (void)state;
     struct tt_peer_identity user = peer(TT_IDENTITY_USER, "u", NULL);
     for (unsigned verb = 0; verb < TT_VERB_COUNT; verb++) {
-        assert_int_equal(ask(&user, on((enum tt_verb)verb, "pods", "a", "b"), NULL, NULL),
+        assert_int_equal(authorize(&user, on((enum tt_verb)verb, "pods", "a", "b"), NULL, NULL),
                          TT_EFORBIDDEN);
-        assert_int_equal(ask(NULL, on((enum tt_verb)verb, "pods", "a", "b"), NULL, NULL),
+        assert_int_equal(authorize(NULL, on((enum tt_verb)verb, "pods", "a", "b"), NULL, NULL),
                          TT_EUNAUTHORIZED);
     }
 }
 
-static void a_group_counts_only_for_users(void **state)
+static void groups_apply_only_to_users(void **state)
 {
     (void)state;
     struct tt_peer_identity agent = peer(TT_IDENTITY_AGENT, "n1", "tutti:admins");
-    assert_int_equal(ask(&agent, on(TT_VERB_DELETE, "pods", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&agent, on(TT_VERB_DELETE, "pods", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
     struct tt_peer_identity near = peer(TT_IDENTITY_USER, "u", "tutti:admins2");
-    assert_int_equal(ask(&near, on(TT_VERB_GET, "pods", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&near, on(TT_VERB_GET, "pods", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
 }
 
 static void a_reader_reads_all_but_secrets(void **state)
 {
     (void)state;
     struct tt_peer_identity reader = peer(TT_IDENTITY_USER, "r", TT_GROUP_READERS);
-    assert_int_equal(ask(&reader, on(TT_VERB_LIST, "pods", "", ""), NULL, NULL), TT_OK);
-    assert_int_equal(ask(&reader, on(TT_VERB_GET, "secrets", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
-    assert_int_equal(ask(&reader, on(TT_VERB_WATCH, "secrets", "", ""), NULL, NULL), TT_EFORBIDDEN);
-    assert_int_equal(ask(&reader, on(TT_VERB_CREATE, "pods", "a", ""), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&reader, on(TT_VERB_LIST, "pods", "", ""), NULL, NULL), TT_OK);
+    assert_int_equal(authorize(&reader, on(TT_VERB_GET, "secrets", "a", "b"), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&reader, on(TT_VERB_WATCH, "secrets", "", ""), NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&reader, on(TT_VERB_CREATE, "pods", "a", ""), NULL, NULL), TT_EFORBIDDEN);
 }
 
-static void the_refusal_reads_as_clients_expect(void **state)
+static void forbidden_message_matches_kubernetes(void **state)
 {
     (void)state;
     struct tt_peer_identity user = peer(TT_IDENTITY_USER, "joe", NULL);
     struct tt_err err;
     tt_err_init(&err);
-    assert_int_equal(ask(&user, on(TT_VERB_GET, "pods", "a", "b"), NULL, &err), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&user, on(TT_VERB_GET, "pods", "a", "b"), NULL, &err), TT_EFORBIDDEN);
     assert_string_equal(tt_err_cause(&err),
                         "pods \"b\" is forbidden: User \"joe\" cannot get resource \"pods\" in "
                         "API group \"\" in the namespace \"a\"");
 }
 
-static void a_subject_says_who_it_is_as_kubernetes_does(void **state)
+static void subject_names_match_kubernetes(void **state)
 {
     (void)state;
     struct tt_peer_identity user = peer(TT_IDENTITY_USER, "joe", "team-a");
@@ -152,72 +152,72 @@ static int teardown_pods(void **state)
     return 0;
 }
 
-static int agent_asks(void **state, struct tt_auth_request request)
+static int authorize_agent(void **state, struct tt_auth_request request)
 {
     struct store_fixture *fixture = *state;
     struct tt_peer_identity agent = peer(TT_IDENTITY_AGENT, "n1", NULL);
     struct tt_version *version = tt_store_version(fixture->store);
-    int r = ask(&agent, request, version, NULL);
+    int r = authorize(&agent, request, version, NULL);
     tt_version_unref(version);
     return r;
 }
 
 static void an_agent_reads_only_what_its_pods_name(void **state)
 {
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "s-vol")), TT_OK);
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "s-env")), TT_OK);
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "configmaps", "a", "c-proj")), TT_OK);
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "configmaps", "a", "c-env")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "s-vol")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "s-env")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "configmaps", "a", "c-proj")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "configmaps", "a", "c-env")), TT_OK);
     /* Forbidden: referenced by another node's pod, unreferenced, in another namespace, or of the
      * other kind. */
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "s-n2")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "x")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "b", "s-vol")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_GET, "secrets", "a", "c-env")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_LIST, "secrets", "a", "")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_UPDATE, "secrets", "a", "s-vol")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "s-n2")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "x")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "b", "s-vol")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_GET, "secrets", "a", "c-env")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_LIST, "secrets", "a", "")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "secrets", "a", "s-vol")), TT_EFORBIDDEN);
 }
 
 static void an_agent_touches_only_its_own_pods(void **state)
 {
     struct tt_auth_request status = on(TT_VERB_PATCH, "pods", "a", "mine");
     status.subresource = TT_STR("status");
-    assert_int_equal(agent_asks(state, status), TT_OK);
+    assert_int_equal(authorize_agent(state, status), TT_OK);
     status.name = TT_STR("other");
-    assert_int_equal(agent_asks(state, status), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_UPDATE, "pods", "a", "mine")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_DELETE, "pods", "a", "mine")), TT_OK);
-    assert_int_equal(agent_asks(state, on(TT_VERB_DELETE, "pods", "a", "other")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_CREATE, "pods", "a", "")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_WATCH, "pods", "", "")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, status), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "pods", "a", "mine")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "pods", "a", "mine")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "pods", "a", "other")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_CREATE, "pods", "a", "")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_WATCH, "pods", "", "")), TT_EFORBIDDEN);
     struct tt_auth_request watch = on(TT_VERB_WATCH, "pods", "", "");
     watch.selector_node = TT_STR("n1");
-    assert_int_equal(agent_asks(state, watch), TT_OK);
+    assert_int_equal(authorize_agent(state, watch), TT_OK);
     watch.selector_node = TT_STR("n2");
-    assert_int_equal(agent_asks(state, watch), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, watch), TT_EFORBIDDEN);
 }
 
 static void an_agent_writes_only_its_own_node_and_lease(void **state)
 {
-    assert_int_equal(agent_asks(state, on(TT_VERB_UPDATE, "nodes", "", "n1")), TT_OK);
-    assert_int_equal(agent_asks(state, on(TT_VERB_UPDATE, "nodes", "", "n2")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_DELETE, "nodes", "", "n1")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_LIST, "nodes", "", "")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "nodes", "", "n1")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_UPDATE, "nodes", "", "n2")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "nodes", "", "n1")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_LIST, "nodes", "", "")), TT_OK);
     struct tt_auth_request lease = on(TT_VERB_UPDATE, "leases", "kube-node-lease", "n1");
     lease.group = TT_STR("coordination.k8s.io");
-    assert_int_equal(agent_asks(state, lease), TT_OK);
+    assert_int_equal(authorize_agent(state, lease), TT_OK);
     lease.ns = TT_STR("kube-system");
-    assert_int_equal(agent_asks(state, lease), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, lease), TT_EFORBIDDEN);
 }
 
 static void an_agent_changes_only_events_that_it_reported(void **state)
 {
-    assert_int_equal(agent_asks(state, on(TT_VERB_CREATE, "events", "a", "")), TT_OK);
-    assert_int_equal(agent_asks(state, on(TT_VERB_PATCH, "events", "a", "told")), TT_OK);
-    assert_int_equal(agent_asks(state, on(TT_VERB_PATCH, "events", "a", "foreign")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_PATCH, "events", "a", "gone")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_DELETE, "events", "a", "told")), TT_EFORBIDDEN);
-    assert_int_equal(agent_asks(state, on(TT_VERB_LIST, "events", "a", "")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_CREATE, "events", "a", "")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "told")), TT_OK);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "foreign")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_PATCH, "events", "a", "gone")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_DELETE, "events", "a", "told")), TT_EFORBIDDEN);
+    assert_int_equal(authorize_agent(state, on(TT_VERB_LIST, "events", "a", "")), TT_EFORBIDDEN);
 }
 
 static void creating_its_node_binds_the_name(void **state)
@@ -231,48 +231,48 @@ static void creating_its_node_binds_the_name(void **state)
     struct tt_arena *arena = tt_arena_new(1024, 4096);
     assert_true(tt_subject_from_peer(arena, &agent, &subject));
     const struct tt_auth_basis basis = {.version = version};
-    assert_int_equal(tt_authorise(&subject, &request, &basis, &grant, NULL), TT_OK);
+    assert_int_equal(tt_authorize(&subject, &request, &basis, &grant, NULL), TT_OK);
     assert_true(tt_str_eq_c(grant.only_name, "n1"));
     tt_arena_free(arena);
     tt_version_unref(version);
 }
 
-static void a_site_reads_what_is_delivered_to_it_and_tells_of_it(void **state)
+static void site_reads_own_deliveries_and_writes_status(void **state)
 {
     (void)state;
     struct tt_peer_identity site = peer(TT_IDENTITY_SITE, "shop", "tutti:admins");
     struct tt_auth_request request = on(TT_VERB_WATCH, "deliveries", "site-shop", "");
     request.group = TT_STR("site.tutti.dev");
-    assert_int_equal(ask(&site, request, NULL, NULL), TT_OK);
+    assert_int_equal(authorize(&site, request, NULL, NULL), TT_OK);
     request.ns = TT_STR("site-shop-2");
-    assert_int_equal(ask(&site, request, NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&site, request, NULL, NULL), TT_EFORBIDDEN);
     request.ns = TT_STR("");
-    assert_int_equal(ask(&site, request, NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&site, request, NULL, NULL), TT_EFORBIDDEN);
     request.ns = TT_STR("site-shop");
     request.verb = TT_VERB_PATCH;
     request.name = TT_STR("n.configmaps.c");
-    assert_int_equal(ask(&site, request, NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&site, request, NULL, NULL), TT_EFORBIDDEN);
     request.subresource = TT_STR("status");
-    assert_int_equal(ask(&site, request, NULL, NULL), TT_OK);
+    assert_int_equal(authorize(&site, request, NULL, NULL), TT_OK);
     request.resource = TT_STR("placements");
-    assert_int_equal(ask(&site, request, NULL, NULL), TT_EFORBIDDEN);
+    assert_int_equal(authorize(&site, request, NULL, NULL), TT_EFORBIDDEN);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_pods, teardown_pods)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nobody_may_do_anything_by_default),
-        cmocka_unit_test(a_group_counts_only_for_users),
+        cmocka_unit_test(access_is_denied_by_default),
+        cmocka_unit_test(groups_apply_only_to_users),
         cmocka_unit_test(a_reader_reads_all_but_secrets),
-        cmocka_unit_test(a_subject_says_who_it_is_as_kubernetes_does),
-        cmocka_unit_test(the_refusal_reads_as_clients_expect),
+        cmocka_unit_test(subject_names_match_kubernetes),
+        cmocka_unit_test(forbidden_message_matches_kubernetes),
         TEST(an_agent_reads_only_what_its_pods_name),
         TEST(an_agent_touches_only_its_own_pods),
         TEST(an_agent_writes_only_its_own_node_and_lease),
         TEST(an_agent_changes_only_events_that_it_reported),
         TEST(creating_its_node_binds_the_name),
-        cmocka_unit_test(a_site_reads_what_is_delivered_to_it_and_tells_of_it),
+        cmocka_unit_test(site_reads_own_deliveries_and_writes_status),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,7 +28,7 @@ static void write_pod(struct tt_rng *rng, struct tt_buf *text)
                   tt_rng_below(rng, 3));
 }
 
-static void the_name_is_what_a_search_finds(void **state)
+static void cached_node_name_matches_json_search(void **state)
 {
     (void)state;
     struct tt_rng rng;
@@ -59,7 +59,7 @@ static void the_name_is_what_a_search_finds(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_name_is_what_a_search_finds),
+        cmocka_unit_test(cached_node_name_matches_json_search),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

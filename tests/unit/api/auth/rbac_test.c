@@ -63,7 +63,7 @@ struct world {
     struct binding bindings[BINDINGS_MAX];
     size_t binding_count;
 };
-struct ask {
+struct attrs {
     const char *user, *groups[2], *verb, *group, *resource, *sub, *ns, *name, *path;
 };
 
@@ -77,13 +77,13 @@ static bool has(const struct words *words, const char *word)
     return false;
 }
 
-static bool resource_matches(const struct words *resources, const struct ask *ask)
+static bool resource_matches(const struct words *resources, const struct attrs *attrs)
 {
     char combined[64], any[64];
-    (void)snprintf(combined, sizeof combined, "%s%s%s", ask->resource, *ask->sub ? "/" : "",
-                   ask->sub);
-    (void)snprintf(any, sizeof any, "*/%s", ask->sub);
-    return has(resources, "*") || has(resources, combined) || (*ask->sub && has(resources, any));
+    (void)snprintf(combined, sizeof combined, "%s%s%s", attrs->resource, *attrs->sub ? "/" : "",
+                   attrs->sub);
+    (void)snprintf(any, sizeof any, "*/%s", attrs->sub);
+    return has(resources, "*") || has(resources, combined) || (*attrs->sub && has(resources, any));
 }
 
 static bool url_matches(const struct words *urls, const char *path)
@@ -99,47 +99,47 @@ static bool url_matches(const struct words *urls, const char *path)
     return false;
 }
 
-static bool rule_matches(const struct rule *rule, const struct ask *ask)
+static bool rule_matches(const struct rule *rule, const struct attrs *attrs)
 {
-    if (!has(&rule->verbs, "*") && !has(&rule->verbs, ask->verb)) {
+    if (!has(&rule->verbs, "*") && !has(&rule->verbs, attrs->verb)) {
         return false;
     }
-    if (*ask->path) {
-        return url_matches(&rule->urls, ask->path);
+    if (*attrs->path) {
+        return url_matches(&rule->urls, attrs->path);
     }
-    return (has(&rule->groups, "*") || has(&rule->groups, ask->group)) &&
-           resource_matches(&rule->resources, ask) &&
-           (rule->names.count == 0 || has(&rule->names, ask->name));
+    return (has(&rule->groups, "*") || has(&rule->groups, attrs->group)) &&
+           resource_matches(&rule->resources, attrs) &&
+           (rule->names.count == 0 || has(&rule->names, attrs->name));
 }
 
-static bool subject_matches(const struct binding *binding, const struct ask *ask)
+static bool subject_matches(const struct binding *binding, const struct attrs *attrs)
 {
     char account[64];
     if (strcmp(binding->kind, "User") == 0) {
-        return strcmp(binding->subject, ask->user) == 0;
+        return strcmp(binding->subject, attrs->user) == 0;
     }
     if (strcmp(binding->kind, "Group") == 0) {
-        return strcmp(binding->subject, ask->groups[0]) == 0 ||
-               strcmp(binding->subject, ask->groups[1]) == 0;
+        return strcmp(binding->subject, attrs->groups[0]) == 0 ||
+               strcmp(binding->subject, attrs->groups[1]) == 0;
     }
     (void)snprintf(account, sizeof account, "system:serviceaccount:%s:%s",
                    *binding->subject_ns ? binding->subject_ns : binding->ns, binding->subject);
-    return strcmp(account, ask->user) == 0;
+    return strcmp(account, attrs->user) == 0;
 }
 
-static bool naive(const struct world *world, const struct ask *ask)
+static bool naive(const struct world *world, const struct attrs *attrs)
 {
     for (size_t i = 0; i < world->binding_count; i++) {
         const struct binding *binding = &world->bindings[i];
         const struct role *role = &world->roles[binding->role];
         bool in_scope =
-            !*binding->ns || (!*ask->path && *ask->ns && strcmp(binding->ns, ask->ns) == 0);
+            !*binding->ns || (!*attrs->path && *attrs->ns && strcmp(binding->ns, attrs->ns) == 0);
         if (!in_scope || (*role->ns && strcmp(role->ns, binding->ns) != 0) ||
-            !subject_matches(binding, ask)) {
+            !subject_matches(binding, attrs)) {
             continue;
         }
         for (size_t r = 0; r < role->rule_count; r++) {
-            if (rule_matches(&role->rules[r], ask)) {
+            if (rule_matches(&role->rules[r], attrs)) {
                 return true;
             }
         }
@@ -253,9 +253,9 @@ static struct world random_world(struct tt_rng *rng, struct store_fixture *f)
     return world;
 }
 
-static struct ask random_ask(struct tt_rng *rng)
+static struct attrs random_attrs(struct tt_rng *rng)
 {
-    return (struct ask){.user = PICK(rng, users),
+    return (struct attrs){.user = PICK(rng, users),
                         .groups = {PICK(rng, subjects), "system:authenticated"},
                         .verb = PICK(rng, verbs),
                         .group = PICK(rng, groups),
@@ -266,29 +266,29 @@ static struct ask random_ask(struct tt_rng *rng)
                         .path = tt_rng_chance(rng, 0.2) ? PICK(rng, paths) : ""};
 }
 
-static bool indexed(const struct tt_rbac *rbac, const struct ask *ask)
+static bool indexed(const struct tt_rbac *rbac, const struct attrs *attrs)
 {
-    const struct tt_str in[] = {tt_str_c(ask->groups[0]), tt_str_c(ask->groups[1])};
-    const struct tt_subject subject = {.user = tt_str_c(ask->user), .groups = in, .group_count = 2};
-    const struct tt_rbac_request request = {.verb = tt_str_c(ask->verb),
-                                            .group = tt_str_c(ask->group),
-                                            .resource = tt_str_c(ask->resource),
-                                            .subresource = tt_str_c(ask->sub),
-                                            .ns = tt_str_c(ask->ns),
-                                            .name = tt_str_c(ask->name),
-                                            .path = tt_str_c(ask->path)};
+    const struct tt_str in[] = {tt_str_c(attrs->groups[0]), tt_str_c(attrs->groups[1])};
+    const struct tt_subject subject = {.user = tt_str_c(attrs->user), .groups = in, .group_count = 2};
+    const struct tt_rbac_request request = {.verb = tt_str_c(attrs->verb),
+                                            .group = tt_str_c(attrs->group),
+                                            .resource = tt_str_c(attrs->resource),
+                                            .subresource = tt_str_c(attrs->sub),
+                                            .ns = tt_str_c(attrs->ns),
+                                            .name = tt_str_c(attrs->name),
+                                            .path = tt_str_c(attrs->path)};
     struct tt_rbac_grant grant = {0};
     bool allowed = tt_rbac_allows(rbac, &subject, &request, &grant);
     assert_true(!allowed || (grant.binding != NULL && grant.role != NULL));
     return allowed;
 }
 
-static void the_index_decides_as_the_rules_read(void **state)
+static void index_matches_naive_evaluator(void **state)
 {
     (void)state;
     const char *given = getenv("TT_SEED");
     uint64_t seed = given ? strtoull(given, NULL, 10) : tt_random_u64();
-    size_t yes = 0;
+    size_t allowed_count = 0;
     print_message("TT_SEED=%llu\n", (unsigned long long)seed);
     for (uint64_t i = 0; i < RULE_SETS; i++) {
         struct tt_rng rng;
@@ -298,20 +298,20 @@ static void the_index_decides_as_the_rules_read(void **state)
         struct world world = random_world(&rng, &f);
         struct tt_rbac *rbac = rbac_of(&f);
         for (size_t k = 0; k < REQUESTS; k++) {
-            struct ask ask = random_ask(&rng);
-            bool expected = naive(&world, &ask);
-            yes += expected;
-            if (indexed(rbac, &ask) != expected) {
+            struct attrs attrs = random_attrs(&rng);
+            bool expected = naive(&world, &attrs);
+            allowed_count += expected;
+            if (indexed(rbac, &attrs) != expected) {
                 fail_msg("rule set %llu, request %zu: %s %s %s/%s in \"%s\" named \"%s\" path "
                          "\"%s\" as %s, %s: should be %d",
-                         (unsigned long long)i, k, ask.verb, ask.group, ask.resource, ask.sub,
-                         ask.ns, ask.name, ask.path, ask.user, ask.groups[0], expected);
+                         (unsigned long long)i, k, attrs.verb, attrs.group, attrs.resource, attrs.sub,
+                         attrs.ns, attrs.name, attrs.path, attrs.user, attrs.groups[0], expected);
             }
         }
         tt_rbac_unref(rbac);
         store_fixture_fini(&f);
     }
-    assert_in_range(yes, RULE_SETS * REQUESTS / 50, RULE_SETS * REQUESTS / 2);
+    assert_in_range(allowed_count, RULE_SETS * REQUESTS / 50, RULE_SETS * REQUESTS / 2);
 }
 
 /* ---- cases that random input does not cover ---- */
@@ -319,24 +319,24 @@ static void the_index_decides_as_the_rules_read(void **state)
 #define RULE(verb, resource)                                                                       \
     "{\"verbs\":[\"" verb "\"],\"apiGroups\":[\"\"],\"resources\":[\"" resource "\"]}"
 #define LABELLED(label, rest) "{\"metadata\":{\"labels\":{\"to\":\"" label "\"}}," rest "}"
-#define CHOOSES(label)                                                                             \
+#define SELECTS(label)                                                                             \
     "\"aggregationRule\":{\"clusterRoleSelectors\":[{\"matchLabels\":{\"to\":\"" label "\"}}]}"
 #define BINDS(role)                                                                                \
     "{\"metadata\":{},\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"" role "\"},"               \
     "\"subjects\":[{\"kind\":\"User\",\"name\":\"joe\"}]}"
 
-static void an_aggregated_role_is_what_it_selects(void **state)
+static void aggregated_role_has_only_selected_rules(void **state)
 {
     (void)state;
     struct store_fixture f;
     store_fixture_init(&f);
     (void)store_fixture_put(&f, KEY("clusterroles//top"),
-                            "{\"metadata\":{},\"rules\":[" RULE("*", "*") "]," CHOOSES("top") "}");
-    (void)store_fixture_put(&f, KEY("clusterroles//middle"), LABELLED("top", CHOOSES("middle")));
+                            "{\"metadata\":{},\"rules\":[" RULE("*", "*") "]," SELECTS("top") "}");
+    (void)store_fixture_put(&f, KEY("clusterroles//middle"), LABELLED("top", SELECTS("middle")));
     (void)store_fixture_put(&f, KEY("clusterroles//leaf"),
                             LABELLED("middle", "\"rules\":[" RULE("get", "pods") "]"));
     /* Aggregation terminates even when roles select each other. */
-    (void)store_fixture_put(&f, KEY("clusterroles//ring"), LABELLED("middle", CHOOSES("top")));
+    (void)store_fixture_put(&f, KEY("clusterroles//ring"), LABELLED("middle", SELECTS("top")));
     (void)store_fixture_put(&f, KEY("clusterrolebindings//b"), BINDS("top"));
     struct tt_rbac *rbac = rbac_of(&f);
     assert_true(allows(rbac, "joe", "get", "pods", "x", "a"));
@@ -346,7 +346,7 @@ static void an_aggregated_role_is_what_it_selects(void **state)
     store_fixture_fini(&f);
 }
 
-static void more_verbs_than_bits_are_told_apart(void **state)
+static void verbs_beyond_bitmask_are_distinguished(void **state)
 {
     (void)state;
     struct store_fixture f;
@@ -386,9 +386,9 @@ static void a_binding_without_its_role_gives_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_index_decides_as_the_rules_read),
-        cmocka_unit_test(an_aggregated_role_is_what_it_selects),
-        cmocka_unit_test(more_verbs_than_bits_are_told_apart),
+        cmocka_unit_test(index_matches_naive_evaluator),
+        cmocka_unit_test(aggregated_role_has_only_selected_rules),
+        cmocka_unit_test(verbs_beyond_bitmask_are_distinguished),
         cmocka_unit_test(a_binding_without_its_role_gives_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

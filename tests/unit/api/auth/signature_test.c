@@ -20,7 +20,7 @@ struct signed_request {
     struct tt_http_repeated headers[5];
 };
 
-static void make(struct signed_request *request)
+static void init_request(struct signed_request *request)
 {
     const struct tt_http_header headers[] = {
         {TT_STR("x-amz-target"), TT_STR("AWSStepFunctions.ListStateMachines")},
@@ -50,64 +50,64 @@ static int check(const struct signed_request *request, struct tt_str secret, uin
     return r ? r : tt_signature_check(&signature, &request->http, secret, wall_ms, &err);
 }
 
-static void what_botocore_signs_is_taken(void **state)
+static void botocore_signature_is_accepted(void **state)
 {
     struct signed_request request;
     struct tt_signature signature;
     (void)state;
-    make(&request);
+    init_request(&request);
     assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_OK);
     assert_int_equal(tt_signature_parse(request.http.authorization, &signature, NULL), TT_OK);
     assert_true(tt_str_eq_c(signature.key_id, "shop.key"));
 }
 
-static void anything_else_is_not(void **state)
+static void modified_request_is_rejected(void **state)
 {
     struct signed_request request;
     (void)state;
-    make(&request);
+    init_request(&request);
     assert_int_equal(check(&request, TT_STR("another"), SIGNED_MS), TT_ENOTFOUND);
     request.http.body = TT_STR("{\"maxResults\":  2}");
     assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_ENOTFOUND);
-    make(&request);
+    init_request(&request);
     request.headers[0].header.value = TT_STR("AWSStepFunctions.DeleteStateMachine");
     assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_ENOTFOUND);
-    make(&request);
+    init_request(&request);
     request.http.authority = TT_STR("127.0.0.1:7002");
     assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_ENOTFOUND);
 }
 
-static void it_counts_for_five_minutes(void **state)
+static void signature_is_valid_for_five_minutes(void **state)
 {
     struct signed_request request;
     (void)state;
-    make(&request);
+    init_request(&request);
     assert_int_equal(check(&request, SECRET, SIGNED_MS + 299000), TT_OK);
     assert_int_equal(check(&request, SECRET, SIGNED_MS - 299000), TT_OK);
     assert_int_equal(check(&request, SECRET, SIGNED_MS + 301000), TT_EUNAUTHORIZED);
     assert_int_equal(check(&request, SECRET, SIGNED_MS - 301000), TT_EUNAUTHORIZED);
 }
 
-static void a_header_that_is_there_twice_is_refused(void **state)
+static void duplicate_header_is_rejected(void **state)
 {
     struct signed_request request;
     (void)state;
-    make(&request);
+    init_request(&request);
     request.headers[3].next = &request.headers[4];
     request.headers[4].header = request.headers[0].header;
     assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_EUNAUTHORIZED);
 }
 
-static void what_is_asked_for_must_be_signed(void **state)
+static void target_header_must_be_signed(void **state)
 {
     struct signed_request request;
     (void)state;
-    make(&request);
+    init_request(&request);
     request.http.authorization = TT_STR(SCOPE "SignedHeaders=host;x-amz-date, " DIGEST);
     assert_int_equal(check(&request, SECRET, SIGNED_MS), TT_EUNAUTHORIZED);
 }
 
-static void headers_that_are_none_are_refused(void **state)
+static void malformed_authorization_is_rejected(void **state)
 {
     static const char *const bad[] = {"",
                                       "Bearer x",
@@ -126,12 +126,12 @@ static void headers_that_are_none_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_botocore_signs_is_taken),
-        cmocka_unit_test(anything_else_is_not),
-        cmocka_unit_test(it_counts_for_five_minutes),
-        cmocka_unit_test(a_header_that_is_there_twice_is_refused),
-        cmocka_unit_test(what_is_asked_for_must_be_signed),
-        cmocka_unit_test(headers_that_are_none_are_refused),
+        cmocka_unit_test(botocore_signature_is_accepted),
+        cmocka_unit_test(modified_request_is_rejected),
+        cmocka_unit_test(signature_is_valid_for_five_minutes),
+        cmocka_unit_test(duplicate_header_is_rejected),
+        cmocka_unit_test(target_header_must_be_signed),
+        cmocka_unit_test(malformed_authorization_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,7 +51,7 @@ static struct tt_account_token token_of(uint64_t now_ms)
                                      .pod = {TT_STR("web-1"), TT_STR("uid-of-pod")},
                                      .node = {TT_STR("n1"), TT_STR("uid-of-node")},
                                      .issued_s = now_ms / 1000,
-                                     .expires_s = now_ms / 1000 + TT_TOKEN_LIFE_S_DEFAULT};
+                                     .expires_s = now_ms / 1000 + TT_TOKEN_TTL_S_DEFAULT};
 }
 
 /* Returns the signed token, allocated in the arena. */
@@ -118,29 +118,29 @@ static const char *claims_of(struct world *world, const char *issuer, const char
         (unsigned long long)issued_s + 600);
 }
 
-static void a_token_says_what_it_was_made_for(void **state)
+static void token_claims_round_trip(void **state)
 {
     struct world *world = *state;
-    struct tt_account_token made = token_of(NOW_MS);
+    struct tt_account_token issued = token_of(NOW_MS);
     struct tt_account_token read;
-    assert_int_equal(read_at(world, sign(world, &made), NOW_MS, &read), TT_OK);
+    assert_int_equal(read_at(world, sign(world, &issued), NOW_MS, &read), TT_OK);
     assert_true(tt_str_eq(read.issuer, ISSUER));
-    assert_true(tt_str_eq(read.ns, made.ns) && tt_str_eq(read.id, made.id));
-    assert_true(tt_str_eq(read.account.name, made.account.name));
-    assert_true(tt_str_eq(read.account.uid, made.account.uid));
-    assert_true(tt_str_eq(read.pod.uid, made.pod.uid) && tt_str_eq(read.node.name, made.node.name));
+    assert_true(tt_str_eq(read.ns, issued.ns) && tt_str_eq(read.id, issued.id));
+    assert_true(tt_str_eq(read.account.name, issued.account.name));
+    assert_true(tt_str_eq(read.account.uid, issued.account.uid));
+    assert_true(tt_str_eq(read.pod.uid, issued.pod.uid) && tt_str_eq(read.node.name, issued.node.name));
     assert_int_equal(read.secret.name.len, 0);
-    assert_int_equal(read.expires_s, made.expires_s);
-    assert_true(tt_account_token_is_for(&read, TT_STR("two")));
-    assert_false(tt_account_token_is_for(&read, TT_STR("three")));
-    assert_false(tt_account_token_is_for(&read, TT_STR("")));
+    assert_int_equal(read.expires_s, issued.expires_s);
+    assert_true(tt_account_token_has_audience(&read, TT_STR("two")));
+    assert_false(tt_account_token_has_audience(&read, TT_STR("three")));
+    assert_false(tt_account_token_has_audience(&read, TT_STR("")));
 }
 
 static void every_changed_character_of_a_token_is_noticed(void **state)
 {
     struct world *world = *state;
-    struct tt_account_token made = token_of(NOW_MS);
-    struct tt_str text = sign(world, &made);
+    struct tt_account_token issued = token_of(NOW_MS);
+    struct tt_str text = sign(world, &issued);
     char *copy = tt_arena_strndup(world->arena, text.ptr, text.len);
     for (size_t i = 0; i < text.len; i += 7) {
         TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
@@ -157,7 +157,7 @@ static void every_changed_character_of_a_token_is_noticed(void **state)
     assert_int_equal(read_now(world, text), TT_OK);
 }
 
-static void the_header_cannot_choose_how_a_token_is_checked(void **state)
+static void header_cannot_choose_algorithm(void **state)
 {
     struct world *world = *state;
     const char *claims = claims_of(world, TT_TOKEN_ISSUER_DEFAULT, "system:serviceaccount:shop:web",
@@ -184,7 +184,7 @@ static void the_header_cannot_choose_how_a_token_is_checked(void **state)
 }
 
 /* Covers the algorithm confusion attack, which uses the public key as an HMAC secret. */
-static void a_mac_with_the_public_key_is_no_signature(void **state)
+static void hmac_with_public_key_is_rejected(void **state)
 {
     struct world *world = *state;
     TT_AUTO_BUF struct tt_buf jwks;
@@ -206,7 +206,7 @@ static void a_mac_with_the_public_key_is_no_signature(void **state)
     assert_int_equal(read_now(world, tt_str(text, size)), TT_EUNAUTHORIZED);
 }
 
-static void a_key_of_others_signs_nothing_for_us(void **state)
+static void foreign_key_is_rejected(void **state)
 {
     struct world *world = *state;
     TT_AUTO(tt_signing_key) other = NULL;
@@ -220,7 +220,7 @@ static void a_key_of_others_signs_nothing_for_us(void **state)
     assert_int_equal(read_now(world, forge(world, header, claims, other)), TT_ENOTFOUND);
 }
 
-static void what_a_token_of_our_key_must_say(void **state)
+static void required_claims_are_validated(void **state)
 {
     struct world *world = *state;
     const char *header = header_of(world, "ES256", "");
@@ -250,21 +250,21 @@ static void what_a_token_of_our_key_must_say(void **state)
     assert_int_equal(read_now(world, forge(world, header, "{}", own_key(world))), TT_EUNAUTHORIZED);
 }
 
-static void a_token_counts_from_its_beginning_to_its_end(void **state)
+static void token_is_valid_only_within_lifetime(void **state)
 {
     struct world *world = *state;
-    struct tt_account_token made = token_of(NOW_MS);
+    struct tt_account_token issued = token_of(NOW_MS);
     struct tt_account_token read;
-    struct tt_str text = sign(world, &made);
+    struct tt_str text = sign(world, &issued);
     const uint64_t skew_ms = (uint64_t)TT_TOKEN_SKEW_S * 1000;
-    const uint64_t end_ms = made.expires_s * 1000;
+    const uint64_t end_ms = issued.expires_s * 1000;
     assert_int_equal(read_at(world, text, end_ms - 1, &read), TT_OK);
     assert_int_equal(read_at(world, text, end_ms, &read), TT_EUNAUTHORIZED);
     assert_int_equal(read_at(world, text, NOW_MS - skew_ms, &read), TT_OK);
     assert_int_equal(read_at(world, text, NOW_MS - skew_ms - 1000, &read), TT_EUNAUTHORIZED);
 }
 
-static void a_token_without_end_of_size_is_refused_before_it_is_read(void **state)
+static void oversized_token_is_rejected_before_parsing(void **state)
 {
     struct world *world = *state;
     size_t size = 1 << 20;
@@ -296,19 +296,19 @@ static void replace_keys(struct world *world, struct tt_str issuer, bool distrus
     world->keys = next;
 }
 
-static void old_keys_verify_until_their_tokens_have_ended(void **state)
+static void old_keys_verify_until_their_tokens_expire(void **state)
 {
     struct world *world = *state;
-    struct tt_account_token made = token_of(NOW_MS);
-    struct tt_str old = sign(world, &made);
+    struct tt_account_token issued = token_of(NOW_MS);
+    struct tt_str old = sign(world, &issued);
     replace_keys(world, TT_STR("https://new"), false, NOW_MS);
     struct tt_account_token read;
     assert_int_equal(tt_token_keys_count(world->keys), 2);
     assert_int_equal(read_at(world, old, NOW_MS, &read), TT_OK);
     assert_true(tt_str_eq(read.issuer, ISSUER));
-    assert_int_equal(read_at(world, sign(world, &made), NOW_MS, &read), TT_OK);
+    assert_int_equal(read_at(world, sign(world, &issued), NOW_MS, &read), TT_OK);
     assert_true(tt_str_eq(read.issuer, TT_STR("https://new")));
-    const uint64_t over_ms = NOW_MS + (uint64_t)TT_TOKEN_LIFE_S_MAX * 1000;
+    const uint64_t over_ms = NOW_MS + (uint64_t)TT_TOKEN_TTL_S_MAX * 1000;
     assert_int_equal(read_at(world, old, over_ms, &read), TT_ENOTFOUND);
     replace_keys(world, TT_STR(""), false, over_ms);
     assert_int_equal(tt_token_keys_count(world->keys), 2); /* the first key is dropped */
@@ -330,12 +330,12 @@ static void keys_that_are_needed_are_never_dropped_silently(void **state)
     assert_int_equal(tt_token_keys_count(world->keys), 1);
 }
 
-static void a_set_of_keys_survives_its_text(void **state)
+static void key_set_round_trips(void **state)
 {
     struct world *world = *state;
-    struct tt_account_token made = token_of(NOW_MS);
+    struct tt_account_token issued = token_of(NOW_MS);
     struct tt_account_token read;
-    struct tt_str old = sign(world, &made);
+    struct tt_str old = sign(world, &issued);
     struct tt_buf text;
     TT_AUTO(tt_token_keys) again = NULL;
     replace_keys(world, TT_STR(""), false, NOW_MS);
@@ -353,7 +353,7 @@ static void a_set_of_keys_survives_its_text(void **state)
     tt_pki_buf_wipe(&text);
 }
 
-static void the_key_set_for_others_shows_no_private_key(void **state)
+static void jwks_contains_no_private_key(void **state)
 {
     struct world *world = *state;
     TT_AUTO_BUF struct tt_buf jwks;
@@ -369,7 +369,7 @@ static void the_key_set_for_others_shows_no_private_key(void **state)
     assert_null(yyjson_obj_get(key, "pem"));
 }
 
-static void an_issuer_is_an_address_that_others_can_extend(void **state)
+static void issuer_must_be_https_base_url(void **state)
 {
     (void)state;
     static const char *const bad[] = {"",
@@ -390,19 +390,19 @@ int main(void)
 {
 #define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, world_up, world_down)
     const struct CMUnitTest tests[] = {
-        IN_WORLD(a_token_says_what_it_was_made_for),
+        IN_WORLD(token_claims_round_trip),
         IN_WORLD(every_changed_character_of_a_token_is_noticed),
-        IN_WORLD(the_header_cannot_choose_how_a_token_is_checked),
-        IN_WORLD(a_mac_with_the_public_key_is_no_signature),
-        IN_WORLD(a_key_of_others_signs_nothing_for_us),
-        IN_WORLD(what_a_token_of_our_key_must_say),
-        IN_WORLD(a_token_counts_from_its_beginning_to_its_end),
-        IN_WORLD(a_token_without_end_of_size_is_refused_before_it_is_read),
-        IN_WORLD(old_keys_verify_until_their_tokens_have_ended),
+        IN_WORLD(header_cannot_choose_algorithm),
+        IN_WORLD(hmac_with_public_key_is_rejected),
+        IN_WORLD(foreign_key_is_rejected),
+        IN_WORLD(required_claims_are_validated),
+        IN_WORLD(token_is_valid_only_within_lifetime),
+        IN_WORLD(oversized_token_is_rejected_before_parsing),
+        IN_WORLD(old_keys_verify_until_their_tokens_expire),
         IN_WORLD(keys_that_are_needed_are_never_dropped_silently),
-        IN_WORLD(a_set_of_keys_survives_its_text),
-        IN_WORLD(the_key_set_for_others_shows_no_private_key),
-        cmocka_unit_test(an_issuer_is_an_address_that_others_can_extend),
+        IN_WORLD(key_set_round_trips),
+        IN_WORLD(jwks_contains_no_private_key),
+        cmocka_unit_test(issuer_must_be_https_base_url),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,7 +88,7 @@ static int world_down(void **state)
     return 0;
 }
 
-static void calls_return_their_answers(void **state)
+static void calls_return_their_responses(void **state)
 {
     struct world *world = *state;
     struct tt_api_result result;
@@ -102,7 +102,7 @@ static void calls_return_their_answers(void **state)
     }
 }
 
-static void error_answer_keeps_code_and_body(void **state)
+static void error_response_keeps_code_and_body(void **state)
 {
     struct world *world = *state;
     struct tt_api_result result;
@@ -121,8 +121,8 @@ int main(void)
 {
 #define WORLD_TEST(f) cmocka_unit_test_setup_teardown(f, world_up, world_down)
     const struct CMUnitTest tests[] = {
-        WORLD_TEST(calls_return_their_answers),
-        WORLD_TEST(error_answer_keeps_code_and_body),
+        WORLD_TEST(calls_return_their_responses),
+        WORLD_TEST(error_response_keeps_code_and_body),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@ struct caller {
     int code;
     int status;
     char message[256];
-    char answer[256];
+    char response[256];
 };
 
 static void on_done(struct tt_api_call *call, const struct tt_err *err)
@@ -21,7 +21,7 @@ static void on_done(struct tt_api_call *call, const struct tt_err *err)
     caller->code = err ? err->code : 0;
     caller->status = call->status;
     (void)snprintf(caller->message, sizeof caller->message, "%s", err ? tt_err_cause(err) : "");
-    (void)snprintf(caller->answer, sizeof caller->answer, "%.*s", TT_STR_ARG(call->answer));
+    (void)snprintf(caller->response, sizeof caller->response, "%.*s", TT_STR_ARG(call->response));
 }
 
 static bool is_done(void *ctx)
@@ -65,7 +65,7 @@ static void client_down(struct web *web, struct tt_api_client *client)
     assert_true(fixture_turn_until(&web->fixture, is_true, &closed));
 }
 
-static void ask(struct web *web, struct tt_api_client *client, struct caller *caller,
+static void run_call(struct web *web, struct tt_api_client *client, struct caller *caller,
                 const char *method, const char *path)
 {
     struct tt_err err;
@@ -81,7 +81,7 @@ static void ask(struct web *web, struct tt_api_client *client, struct caller *ca
     assert_int_equal(caller->done, 1);
 }
 
-static void dead_endpoint_is_passed_over(void **state)
+static void dead_endpoint_is_skipped(void **state)
 {
     (void)state;
     struct web web;
@@ -92,10 +92,10 @@ static void dead_endpoint_is_passed_over(void **state)
     ports[2] = tt_http_server_port(web.server);
     struct tt_api_client *client = client_of(&web, ports, 3);
     caller.call.body = TT_STR("payload");
-    ask(&web, client, &caller, "POST", "/echo"); /* safe to retry: the write was never sent */
+    run_call(&web, client, &caller, "POST", "/echo"); /* safe to retry: the write was never sent */
     assert_int_equal(caller.code, 0);
     assert_int_equal(caller.status, 200);
-    assert_string_equal(caller.answer, "payload");
+    assert_string_equal(caller.response, "payload");
     assert_int_equal(web.requests, 1);
     client_down(&web, client);
     web_down(&web);
@@ -104,7 +104,7 @@ static void dead_endpoint_is_passed_over(void **state)
 }
 
 /* Both endpoints reject the certificate. Each is tried exactly once. */
-static void refused_credentials_end_at_once(void **state)
+static void rejected_credentials_fail_immediately(void **state)
 {
     (void)state;
     struct web web;
@@ -115,7 +115,7 @@ static void refused_credentials_end_at_once(void **state)
     struct tt_api_client *client = client_of(&web, (const uint16_t[]){port, port}, 2);
     const struct tt_revocation revoked = {.id = TT_STR("user.alice")};
     tt_tls_context_revoke(web.server_tls, "", &revoked, 1);
-    ask(&web, client, &caller, "GET", "/echo");
+    run_call(&web, client, &caller, "GET", "/echo");
     assert_int_equal(caller.code, TT_ETLS);
     assert_non_null(strstr(caller.message, "alert"));
     tt_http_server_get_stats(web.server, &stats);
@@ -125,7 +125,7 @@ static void refused_credentials_end_at_once(void **state)
 }
 
 /* The first server's certificate is invalid, so the client tries the next server. */
-static void a_server_that_cannot_be_trusted_is_passed_over(void **state)
+static void untrusted_server_is_skipped(void **state)
 {
     (void)state;
     struct web web;
@@ -147,7 +147,7 @@ static void a_server_that_cannot_be_trusted_is_passed_over(void **state)
     const uint16_t ports[2] = {tt_http_server_port(server), good};
     struct tt_api_client *client = client_of(&web, ports, 2);
     caller.call.body = TT_STR("payload");
-    ask(&web, client, &caller, "POST", "/echo");
+    run_call(&web, client, &caller, "POST", "/echo");
     assert_int_equal(caller.code, 0);
     assert_int_equal(caller.status, 200);
     client_down(&web, client);
@@ -160,7 +160,7 @@ static void a_server_that_cannot_be_trusted_is_passed_over(void **state)
 
 /* A deadline that expires during an attempt correctly yields TT_ETIMEOUT. That happens when the
  * machine stalls, so the test then retries with twice the timeout. */
-static void nobody_there_ends_at_the_deadline(void **state)
+static void unreachable_server_fails_at_deadline(void **state)
 {
     (void)state;
     struct web web;
@@ -173,7 +173,7 @@ static void nobody_there_ends_at_the_deadline(void **state)
     do {
         caller.call.timeout_ms *= 2;
         start_ms = tt_loop_now_ms(web.fixture.loop); /* the clock that deadlines use */
-        ask(&web, client, &caller, "GET", "/echo");
+        run_call(&web, client, &caller, "GET", "/echo");
     } while (caller.code == TT_ETIMEOUT && caller.call.timeout_ms < 5000);
     assert_int_equal(caller.code, TT_EUNAVAILABLE);
     assert_int_equal(caller.status, 0);
@@ -191,11 +191,11 @@ static void status_becomes_the_error(void **state)
     web_up(&web, NULL);
     uint16_t port = tt_http_server_port(web.server);
     struct tt_api_client *client = client_of(&web, &port, 1);
-    ask(&web, client, &caller, "GET", "/absent");
+    run_call(&web, client, &caller, "GET", "/absent");
     assert_int_equal(caller.code, TT_ENOTFOUND);
     assert_int_equal(caller.status, 404);
     assert_string_equal(caller.message, "no such path");
-    assert_non_null(strstr(caller.answer, "\"kind\":\"Status\""));
+    assert_non_null(strstr(caller.response, "\"kind\":\"Status\""));
     client_down(&web, client);
     web_down(&web);
 }
@@ -209,7 +209,7 @@ static bool busy_twice(struct web *web, struct tt_http_exchange *ex)
     return true;
 }
 
-static void busy_server_is_asked_again(void **state)
+static void busy_server_is_retried(void **state)
 {
     (void)state;
     struct web web;
@@ -218,7 +218,7 @@ static void busy_server_is_asked_again(void **state)
     web.route = busy_twice;
     uint16_t port = tt_http_server_port(web.server);
     struct tt_api_client *client = client_of(&web, &port, 1);
-    ask(&web, client, &caller, "GET", "/echo");
+    run_call(&web, client, &caller, "GET", "/echo");
     assert_int_equal(caller.code, 0);
     assert_int_equal(web.requests, 3);
     client_down(&web, client);
@@ -231,7 +231,7 @@ static bool always_busy(struct web *web, struct tt_http_exchange *ex)
     return true;
 }
 
-static void a_call_made_once_ends_with_any_answer(void **state)
+static void single_attempt_call_is_not_retried(void **state)
 {
     (void)state;
     int statuses[] = {429, 503};
@@ -243,7 +243,7 @@ static void a_call_made_once_ends_with_any_answer(void **state)
         web.route_ctx = &statuses[i];
         uint16_t port = tt_http_server_port(web.server);
         struct tt_api_client *client = client_of(&web, &port, 1);
-        ask(&web, client, &caller, "POST", "/echo");
+        run_call(&web, client, &caller, "POST", "/echo");
         assert_int_equal(caller.status, statuses[i]);
         assert_int_equal(web.requests, 1);
         client_down(&web, client);
@@ -251,7 +251,7 @@ static void a_call_made_once_ends_with_any_answer(void **state)
     }
 }
 
-static bool cut_me(void *ctx, const struct tt_peer_identity *peer)
+static bool match_any_peer(void *ctx, const struct tt_peer_identity *peer)
 {
     (void)ctx;
     (void)peer;
@@ -264,7 +264,7 @@ static bool lose_first(struct web *web, struct tt_http_exchange *ex)
         return false;
     }
     tt_http_stream_abort(ex);
-    tt_http_server_cut(web->server, cut_me, NULL);
+    tt_http_server_cut(web->server, match_any_peer, NULL);
     return true;
 }
 
@@ -288,7 +288,7 @@ static void unknown_outcome_repeats_reads_and_keyed_writes_only(void **state)
         web.route = lose_first;
         uint16_t port = tt_http_server_port(web.server);
         struct tt_api_client *client = client_of(&web, &port, 1);
-        ask(&web, client, &caller, cases[i].method, "/echo");
+        run_call(&web, client, &caller, cases[i].method, "/echo");
         assert_int_equal(caller.code, cases[i].code);
         assert_int_equal(web.requests, cases[i].requests);
         client_down(&web, client);
@@ -301,7 +301,7 @@ static bool is_sleeping(void *ctx)
     return ((struct caller *)ctx)->call.is_sleeping;
 }
 
-static void close_ends_a_sleeping_call(void **state)
+static void close_cancels_call_in_backoff(void **state)
 {
     (void)state;
     struct web web;
@@ -339,7 +339,7 @@ static void paths_are_built_and_encoded(void **state)
 
 /* ---- informer ---- */
 
-struct picture {
+struct informer_test {
     struct web web;
     struct tt_api_client *client;
     struct tt_informer *informer;
@@ -347,13 +347,13 @@ struct picture {
     int lists;
     struct tt_http_exchange *watch; /* the running watch, or NULL */
     bool second_list;               /* serve the second list */
-    int refused_status;             /* status for the next watch; 0 accepts it */
-    int refusals;                   /* number of rejected watches */
+    int reject_status;             /* status for the next watch; 0 accepts it */
+    int rejections;                   /* number of rejected watches */
     char watched_from[32];
     bool closed;
 };
 
-static void add_log(struct picture *p, const char *mark, struct tt_str name)
+static void add_log(struct informer_test *p, const char *mark, struct tt_str name)
 {
     size_t used = strlen(p->log);
     (void)snprintf(p->log + used, sizeof p->log - used, "%s%.*s ", mark, (int)name.len,
@@ -378,7 +378,7 @@ static void on_synced(void *ctx)
 
 static bool list_or_watch(struct web *web, struct tt_http_exchange *ex)
 {
-    struct picture *p = web->route_ctx;
+    struct informer_test *p = web->route_ctx;
     struct tt_str query = tt_http_request(ex)->query;
     if (tt_str_find_str(query, TT_STR("watch=true")) >= 0) {
         ptrdiff_t at = tt_str_find_str(query, TT_STR("resourceVersion="));
@@ -386,11 +386,11 @@ static bool list_or_watch(struct web *web, struct tt_http_exchange *ex)
             tt_str_head(tt_str_skip(query, (size_t)at), sizeof p->watched_from - 1);
         memcpy(p->watched_from, from.ptr, from.len);
         p->watched_from[from.len] = '\0';
-        if (p->refused_status != 0) {
-            p->refusals++;
-            tt_http_respond_text(ex, p->refused_status, "application/json",
+        if (p->reject_status != 0) {
+            p->rejections++;
+            tt_http_respond_text(ex, p->reject_status, "application/json",
                                  TT_STR("{\"kind\":\"Status\",\"message\":\"unknown\"}"));
-            p->refused_status = 0;
+            p->reject_status = 0;
             return true;
         }
         tt_http_stream_begin(ex, 200, NULL, 0, NULL);
@@ -412,46 +412,46 @@ static bool list_or_watch(struct web *web, struct tt_http_exchange *ex)
 
 static bool is_watching(void *ctx)
 {
-    return ((struct picture *)ctx)->watch != NULL;
+    return ((struct informer_test *)ctx)->watch != NULL;
 }
 
-static void wait_log(struct picture *p, const char *wanted);
-struct wanted_log {
-    struct picture *p;
+static void wait_log(struct informer_test *p, const char *expected);
+struct expected_log {
+    struct informer_test *p;
     const char *text;
 };
 static bool log_is(void *ctx)
 {
-    const struct wanted_log *w = ctx;
+    const struct expected_log *w = ctx;
     return strcmp(w->p->log, w->text) == 0;
 }
-static void wait_log(struct picture *p, const char *wanted)
+static void wait_log(struct informer_test *p, const char *expected)
 {
-    struct wanted_log w = {p, wanted};
+    struct expected_log w = {p, expected};
     if (!fixture_turn_until(&p->web.fixture, log_is, &w)) {
-        fail_msg("log is '%s', not '%s'", p->log, wanted);
+        fail_msg("log is '%s', not '%s'", p->log, expected);
     }
 }
 
-static void send_event(struct picture *p, const char *text)
+static void send_event(struct informer_test *p, const char *text)
 {
     struct tt_http_part part = {tt_str_c(text), NULL, NULL};
     assert_int_equal(tt_http_stream_write(p->watch, &part, 1), 0);
 }
 
-static void picture_closed(void *ctx)
+static void on_informer_closed(void *ctx)
 {
-    ((struct picture *)ctx)->closed = true;
+    ((struct informer_test *)ctx)->closed = true;
 }
 
-static bool picture_is_closed(void *ctx)
+static bool informer_is_closed(void *ctx)
 {
-    return ((struct picture *)ctx)->closed;
+    return ((struct informer_test *)ctx)->closed;
 }
 
-static int picture_up(void **state)
+static int informer_up(void **state)
 {
-    struct picture *p = test_calloc(1, sizeof *p);
+    struct informer_test *p = test_calloc(1, sizeof *p);
     web_up(&p->web, NULL);
     p->web.route = list_or_watch;
     p->web.route_ctx = p;
@@ -470,11 +470,11 @@ static int picture_up(void **state)
     return 0;
 }
 
-static int picture_down(void **state)
+static int informer_down(void **state)
 {
-    struct picture *p = *state;
-    tt_informer_close(p->informer, picture_closed, p);
-    assert_true(fixture_turn_until(&p->web.fixture, picture_is_closed, p));
+    struct informer_test *p = *state;
+    tt_informer_close(p->informer, on_informer_closed, p);
+    assert_true(fixture_turn_until(&p->web.fixture, informer_is_closed, p));
     client_down(&p->web, p->client);
     web_down(&p->web);
     test_free(p);
@@ -483,7 +483,7 @@ static int picture_down(void **state)
 
 static void informer_lists_in_pages_and_follows(void **state)
 {
-    struct picture *p = *state;
+    struct informer_test *p = *state;
     wait_log(p, "+a +b S ");
     assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
     assert_int_equal(p->lists, 2);
@@ -502,7 +502,7 @@ static void informer_lists_in_pages_and_follows(void **state)
 
 static void informer_resumes_where_a_watch_ended(void **state)
 {
-    struct picture *p = *state;
+    struct informer_test *p = *state;
     assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
     send_event(p,
                "{\"type\":\"BOOKMARK\",\"object\":{\"metadata\":{\"resourceVersion\":\"20\"}}}\n");
@@ -516,7 +516,7 @@ static void informer_resumes_where_a_watch_ended(void **state)
 
 static void informer_lists_again_after_410(void **state)
 {
-    struct picture *p = *state;
+    struct informer_test *p = *state;
     assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
     p->second_list = true;
     send_event(p, "{\"type\":\"ERROR\",\"object\":{\"kind\":\"Status\",\"code\":410,"
@@ -529,9 +529,9 @@ static void informer_lists_again_after_410(void **state)
 
 /* The informer slices the object out of the line, so extra whitespace would yield the wrong
  * bytes. */
-static void informer_lists_again_after_an_event_in_another_form(void **state)
+static void informer_relists_after_non_compact_event(void **state)
 {
-    struct picture *p = *state;
+    struct informer_test *p = *state;
     assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
     p->second_list = true;
     send_event(p, "{\"type\": \"ADDED\", \"object\": " OBJECT("c", "11") "}\n");
@@ -540,20 +540,20 @@ static void informer_lists_again_after_an_event_in_another_form(void **state)
 
 /* After an unknown revision or an unexpected status, the cache may reflect a state that no longer
  * exists. */
-static void informer_lists_again_when_its_watch_is_refused(void **state)
+static void informer_relists_when_watch_is_rejected(void **state)
 {
     static const int statuses[] = {400, 410, 418, 500, 504};
-    struct picture *p = *state;
+    struct informer_test *p = *state;
     assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
     p->second_list = true;
     for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++) {
         struct tt_http_exchange *ended = p->watch;
         int lists = p->lists;
         p->watch = NULL;
-        p->refused_status = statuses[i];
+        p->reject_status = statuses[i];
         tt_http_stream_end(ended);
         assert_true(fixture_turn_until(&p->web.fixture, is_watching, p));
-        assert_int_equal(p->refusals, i + 1);
+        assert_int_equal(p->rejections, i + 1);
         assert_int_equal(p->lists, lists + 1);
         assert_non_null(strstr(p->watched_from, "resourceVersion=30&"));
     }
@@ -562,23 +562,23 @@ static void informer_lists_again_when_its_watch_is_refused(void **state)
 
 int main(void)
 {
-#define INFORMER_TEST(f) cmocka_unit_test_setup_teardown(f, picture_up, picture_down)
+#define INFORMER_TEST(f) cmocka_unit_test_setup_teardown(f, informer_up, informer_down)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(dead_endpoint_is_passed_over),
-        cmocka_unit_test(refused_credentials_end_at_once),
-        cmocka_unit_test(a_server_that_cannot_be_trusted_is_passed_over),
-        cmocka_unit_test(nobody_there_ends_at_the_deadline),
+        cmocka_unit_test(dead_endpoint_is_skipped),
+        cmocka_unit_test(rejected_credentials_fail_immediately),
+        cmocka_unit_test(untrusted_server_is_skipped),
+        cmocka_unit_test(unreachable_server_fails_at_deadline),
         cmocka_unit_test(status_becomes_the_error),
-        cmocka_unit_test(busy_server_is_asked_again),
-        cmocka_unit_test(a_call_made_once_ends_with_any_answer),
+        cmocka_unit_test(busy_server_is_retried),
+        cmocka_unit_test(single_attempt_call_is_not_retried),
         cmocka_unit_test(unknown_outcome_repeats_reads_and_keyed_writes_only),
-        cmocka_unit_test(close_ends_a_sleeping_call),
+        cmocka_unit_test(close_cancels_call_in_backoff),
         cmocka_unit_test(paths_are_built_and_encoded),
         INFORMER_TEST(informer_lists_in_pages_and_follows),
         INFORMER_TEST(informer_resumes_where_a_watch_ended),
         INFORMER_TEST(informer_lists_again_after_410),
-        INFORMER_TEST(informer_lists_again_after_an_event_in_another_form),
-        INFORMER_TEST(informer_lists_again_when_its_watch_is_refused),
+        INFORMER_TEST(informer_relists_after_non_compact_event),
+        INFORMER_TEST(informer_relists_when_watch_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -124,7 +124,7 @@ static void relative_files_are_found_beside_the_kubeconfig(void **state)
     assert_int_equal(tt_dir_remove_tree(dir, NULL), 0);
 }
 
-static void yaml_error_tells_its_line(void **state)
+static void yaml_error_reports_its_line(void **state)
 {
     (void)state;
     struct tt_kubeconfig *c = NULL;
@@ -137,7 +137,7 @@ static void yaml_error_tells_its_line(void **state)
     assert_non_null(strstr(message, "line "));
 }
 
-static void broken_files_are_refused(void **state)
+static void malformed_files_are_rejected(void **state)
 {
     (void)state;
     static const struct {
@@ -215,8 +215,8 @@ int main(void)
         cmocka_unit_test(named_context_wins),
         cmocka_unit_test(json_is_read_too),
         cmocka_unit_test(relative_files_are_found_beside_the_kubeconfig),
-        cmocka_unit_test(yaml_error_tells_its_line),
-        cmocka_unit_test(broken_files_are_refused),
+        cmocka_unit_test(yaml_error_reports_its_line),
+        cmocka_unit_test(malformed_files_are_rejected),
         cmocka_unit_test(servers_may_share_a_path),
         cmocka_unit_test(endpoints_are_parsed_strictly),
     };

@@ -11,10 +11,10 @@
 
 static int check(const char *user, const char *path, const char *accept)
 {
-    return tt_site_question_check(tt_str_c(user), tt_str_c(path), tt_str_c(accept), NULL);
+    return tt_site_request_check(tt_str_c(user), tt_str_c(path), tt_str_c(accept), NULL);
 }
 
-static void only_what_fits_a_request_is_asked(void **state)
+static void user_path_and_accept_are_validated(void **state)
 {
     char longest[TT_SITE_USER_SIZE_MAX + 2];
     (void)state;
@@ -31,23 +31,23 @@ static void only_what_fits_a_request_is_asked(void **state)
     assert_int_equal(check("alice", "/api", "text/html;\tq=1"), TT_EBADREQUEST);
 }
 
-static void a_change_is_made_with_a_known_method(void **state)
+static void mutating_request_is_validated(void **state)
 {
     (void)state;
     const struct tt_str none = TT_STR("");
-    assert_int_equal(tt_site_change_check(TT_STR("DELETE"), none, none, NULL), TT_OK);
-    assert_int_equal(tt_site_change_check(TT_STR("PATCH"), TT_STR("application/json-patch+json"),
+    assert_int_equal(tt_site_method_check(TT_STR("DELETE"), none, none, NULL), TT_OK);
+    assert_int_equal(tt_site_method_check(TT_STR("PATCH"), TT_STR("application/json-patch+json"),
                                           TT_STR("key 1"), NULL),
                      TT_OK);
-    assert_int_equal(tt_site_change_check(TT_STR("patch"), none, none, NULL), TT_EBADREQUEST);
-    assert_int_equal(tt_site_change_check(none, none, none, NULL), TT_EBADREQUEST);
-    assert_int_equal(tt_site_change_check(TT_STR("PUT"), TT_STR("a\r\nb: c"), none, NULL),
+    assert_int_equal(tt_site_method_check(TT_STR("patch"), none, none, NULL), TT_EBADREQUEST);
+    assert_int_equal(tt_site_method_check(none, none, none, NULL), TT_EBADREQUEST);
+    assert_int_equal(tt_site_method_check(TT_STR("PUT"), TT_STR("a\r\nb: c"), none, NULL),
                      TT_EBADREQUEST);
-    assert_int_equal(tt_site_change_check(TT_STR("PUT"), none, TT_STR("a\nb"), NULL),
+    assert_int_equal(tt_site_method_check(TT_STR("PUT"), none, TT_STR("a\nb"), NULL),
                      TT_EBADREQUEST);
 }
 
-static void a_session_speaks_what_the_site_knows(void **state)
+static void upgrade_protocol_must_be_supported(void **state)
 {
     (void)state;
     assert_int_equal(tt_site_upgrade_check(TT_STR(""), NULL), TT_OK);
@@ -56,10 +56,10 @@ static void a_session_speaks_what_the_site_knows(void **state)
     assert_int_equal(tt_site_upgrade_check(TT_STR("h2c"), NULL), TT_EBADREQUEST);
 }
 
-static void only_a_sessions_own_headers_cross(void **state)
+static void only_handshake_headers_are_forwarded(void **state)
 {
     (void)state;
-    static const char *const refused[] = {
+    static const char *const rejected[] = {
         "authorization: Bearer x\n",
         "impersonate-user: root\n",
         "sec-websocket-key: a\r\n",
@@ -79,8 +79,8 @@ static void only_a_sessions_own_headers_cross(void **state)
     tt_site_handshake_write(&text, &one);
     assert_int_equal(tt_site_handshake_read(tt_buf_view(&text), headers, &count, NULL),
                      TT_EBADREQUEST);
-    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
-        assert_int_equal(tt_site_handshake_read(tt_str_c(refused[i]), headers, &count, NULL),
+    for (size_t i = 0; i < sizeof rejected / sizeof rejected[0]; i++) {
+        assert_int_equal(tt_site_handshake_read(tt_str_c(rejected[i]), headers, &count, NULL),
                          TT_EBADREQUEST);
     }
 }
@@ -88,10 +88,10 @@ static void only_a_sessions_own_headers_cross(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_change_is_made_with_a_known_method),
-        cmocka_unit_test(a_session_speaks_what_the_site_knows),
-        cmocka_unit_test(only_a_sessions_own_headers_cross),
-        cmocka_unit_test(only_what_fits_a_request_is_asked),
+        cmocka_unit_test(mutating_request_is_validated),
+        cmocka_unit_test(upgrade_protocol_must_be_supported),
+        cmocka_unit_test(only_handshake_headers_are_forwarded),
+        cmocka_unit_test(user_path_and_accept_are_validated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@
 
 /* The subjects, each with a letter: anonymous, user without groups, reader, administrator, server,
  * agent and site. A site has the permissions of a plain user, plus those in expected_of_site(). */
-enum who { ANONYMOUS, NOBODY, READER, ADMIN, SERVER, AGENT, SITE, WHO_COUNT };
+enum who { ANONYMOUS, PLAIN_USER, READER, ADMIN, SERVER, AGENT, SITE, WHO_COUNT };
 static const char subject_letters[WHO_COUNT + 1] = "-nrAsan";
 
 /* A fixed route. `allowed` lists the letters of the subjects that may use it. */
@@ -69,7 +69,7 @@ static const struct fixed_row fixed_rows[] = {
 static const char verb_letters[TT_VERB_COUNT + 1] = "glwcupdx";
 struct resource_row {
     const char *resource; /* "group/plural" or "group/plural/subresource" */
-    const char *nobody, *reader, *server;
+    const char *plain_user, *reader, *server;
     const char *agent_own;
     const char *agent_any; /* on other nodes' objects; create has no name */
 };
@@ -306,14 +306,14 @@ static void check_route(const struct matrix *matrix, const struct api_route *rou
                                                                                : TT_VERB_CREATE,
                                           .path = tt_str_c(route->path)};
         bool expected = strchr(row->allowed, subject_letters[who]) != NULL;
-        bool allowed = tt_authorise(&subject, &request, &basis, NULL, NULL) == TT_OK;
+        bool allowed = tt_authorize(&subject, &request, &basis, NULL, NULL) == TT_OK;
         if (allowed != expected) {
             fail_msg("%s for %c: %d", row->path, subject_letters[who], allowed);
         }
     }
 }
 
-static void every_fixed_route_is_open_to_whom_the_matrix_says(void **state)
+static void fixed_routes_match_matrix(void **state)
 {
     size_t count = 0;
     for (const struct api_feature *const *feature = tt_api_features; *feature; feature++) {
@@ -354,7 +354,7 @@ static const char *expected_of_site(const struct resource_row *row, bool own)
             return own ? rows[i].agent_own : "";
         }
     }
-    return row->nobody;
+    return row->plain_user;
 }
 
 static const char *expected_verbs(const struct resource_row *row, enum who who, bool own)
@@ -362,8 +362,8 @@ static const char *expected_verbs(const struct resource_row *row, enum who who, 
     switch (who) {
     case ADMIN:
         return verb_letters;
-    case NOBODY:
-        return row->nobody;
+    case PLAIN_USER:
+        return row->plain_user;
     case READER:
         return row->reader;
     case SERVER:
@@ -404,7 +404,7 @@ static void check_row(struct matrix *matrix, const struct tt_kind *kind, struct 
             struct tt_subject subject = subject_of((enum who)who);
             const char *letters = expected_verbs(row, (enum who)who, own);
             bool expected = strchr(letters, verb_letters[verb]) != NULL;
-            bool allowed = tt_authorise(&subject, &request, &basis, NULL, NULL) == TT_OK;
+            bool allowed = tt_authorize(&subject, &request, &basis, NULL, NULL) == TT_OK;
             if (allowed != expected) {
                 fail_msg("%s %s (%s) for %c: %d", tt_verb_name((enum tt_verb)verb), row->resource,
                          name, subject_letters[who], allowed);
@@ -421,7 +421,7 @@ static void check_resource(struct matrix *matrix, const struct tt_kind *kind, st
     used[resource_row(kind, sub) - resource_rows] = true;
 }
 
-static void every_resource_is_open_to_whom_the_matrix_says(void **state)
+static void resources_match_matrix(void **state)
 {
     struct matrix *matrix = *state;
     bool used[RESOURCE_ROWS] = {false}; /* versions of a kind share their rows */
@@ -442,9 +442,9 @@ static void every_resource_is_open_to_whom_the_matrix_says(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(every_fixed_route_is_open_to_whom_the_matrix_says, setup,
+        cmocka_unit_test_setup_teardown(fixed_routes_match_matrix, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(every_resource_is_open_to_whom_the_matrix_says, setup,
+        cmocka_unit_test_setup_teardown(resources_match_matrix, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

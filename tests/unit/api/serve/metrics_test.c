@@ -9,7 +9,7 @@
 #include "api/auth/auth.h"
 #include "api/serve/metrics.h"
 
-static void errors_of_the_server_are_there_before_the_first_one(void **state)
+static void server_error_series_start_at_zero(void **state)
 {
     (void)state;
     struct api_metrics metrics = {0};
@@ -26,7 +26,7 @@ static void errors_of_the_server_are_there_before_the_first_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(errors_of_the_server_are_there_before_the_first_one),
+        cmocka_unit_test(server_error_series_start_at_zero),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -86,7 +86,7 @@ static void namespaced_object_is_recognised(void **state)
     assert_true(tt_str_eq_c(path.name, "web") && tt_str_eq_c(path.subresource, "status"));
 }
 
-static void collection_over_all_namespaces_has_none(void **state)
+static void cluster_wide_collection_has_no_namespace(void **state)
 {
     struct api_path path = parse(state, "/api/v1/pods");
     assert_int_equal(path.ns.len + path.name.len + path.group.len, 0);
@@ -105,7 +105,7 @@ static void a_namespace_is_an_object_and_a_scope(void **state)
     assert_true(tt_str_eq_c(scope.resource, "pods") && tt_str_eq_c(scope.ns, "shop"));
 }
 
-static void discovery_paths_are_told_apart(void **state)
+static void discovery_paths_are_distinguished(void **state)
 {
     assert_string_equal(route_of(state, "/api"), "/api");
     assert_string_equal(route_of(state, "/api/"), "/api");
@@ -119,20 +119,20 @@ static void discovery_paths_are_told_apart(void **state)
     assert_true(tt_str_eq_c(version.group, "apps") && tt_str_eq_c(version.version, "v1"));
 }
 
-static void what_is_behind_a_prefix_is_the_rest(void **state)
+static void wildcard_route_captures_rest_of_path(void **state)
 {
     assert_true(tt_str_eq_c(parse(state, "/documents/apis/apps/v1").rest, "apis/apps/v1"));
     assert_int_equal(parse_error(state, TT_HTTP_GET, "/documents/"), TT_ENOTFOUND);
 }
 
-static void a_route_may_lie_among_the_resources(void **state)
+static void fixed_route_can_be_under_resource_path(void **state)
 {
     assert_string_equal(route_of(state, "/apis/none.io/v1/things"), "/apis/none.io/v1/things");
     assert_string_equal(route_of(state, "/apis/none.io/v1/things/one"), "none");
     assert_int_equal(parse_error(state, TT_HTTP_POST, "/apis/none.io/v1/things"), TT_EMETHOD);
 }
 
-static void what_leads_nowhere_is_not_found(void **state)
+static void unknown_paths_are_not_found(void **state)
 {
     static const char *const paths[] = {"/",
                                         "",
@@ -157,7 +157,7 @@ static void an_escaped_slash_cannot_leave_its_segment(void **state)
     assert_int_equal(parse_error(state, TT_HTTP_GET, "/api/v1/pods%"), TT_EBADREQUEST);
 }
 
-static void a_known_path_under_another_method_says_so(void **state)
+static void wrong_method_is_reported(void **state)
 {
     assert_int_equal(parse_error(state, TT_HTTP_DELETE, "/version"), TT_EMETHOD);
     assert_int_equal(parse_error(state, TT_HTTP_POST, "/apis/apps/v1"), TT_EMETHOD);
@@ -183,7 +183,7 @@ static void verbs_follow_method_and_shape(void **state)
     assert_int_equal(verb_of(&object, TT_HTTP_HEAD, false), TT_EMETHOD);
 }
 
-static void a_session_is_created_whatever_the_method(void **state)
+static void sessions_use_create_verb_for_any_method(void **state)
 {
     static const char *const sessions[] = {"exec", "attach", "portforward"};
     for (size_t i = 0; i < sizeof sessions / sizeof sessions[0]; i++) {
@@ -195,23 +195,23 @@ static void a_session_is_created_whatever_the_method(void **state)
     }
 }
 
-static void what_is_behind_proxy_is_the_pods(void **state)
+static void proxy_path_is_forwarded_verbatim(void **state)
 {
     struct api_path path = parse(state, "/api/v1/namespaces/a/services/http:b:80/proxy/x//..%2f/");
-    assert_true(path.is_passed_on);
+    assert_true(path.is_proxied);
     assert_true(tt_str_eq_c(path.rest, "/x//..%2f/"));
     assert_true(tt_str_eq_c(path.name, "http:b:80"));
     assert_true(tt_str_eq_c(path.subresource, "proxy"));
     assert_int_equal(verb_of(&path, TT_HTTP_HEAD, true), TT_VERB_GET);
     assert_int_equal(verb_of(&path, TT_HTTP_DELETE, false), TT_VERB_DELETE);
     path = parse(state, "/apis/site.tutti.dev/v1/sites/shop-7/proxy/api/v1/pods");
-    assert_true(path.is_passed_on);
+    assert_true(path.is_proxied);
     assert_true(tt_str_eq_c(path.name, "shop-7"));
     assert_true(tt_str_eq_c(path.rest, "/api/v1/pods"));
     path = parse(state, "/api/v1/namespaces/a/pods/b/proxy");
-    assert_true(path.is_passed_on && path.rest.len == 0);
+    assert_true(path.is_proxied && path.rest.len == 0);
     path = parse(state, "/api/v1/namespaces/a/pods/proxy/log");
-    assert_false(path.is_passed_on);
+    assert_false(path.is_proxied);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -219,16 +219,16 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(namespaced_object_is_recognised),
-        TEST(collection_over_all_namespaces_has_none),
+        TEST(cluster_wide_collection_has_no_namespace),
         TEST(a_namespace_is_an_object_and_a_scope),
-        TEST(discovery_paths_are_told_apart),
-        TEST(what_is_behind_a_prefix_is_the_rest),
-        TEST(what_is_behind_proxy_is_the_pods),
-        TEST(a_session_is_created_whatever_the_method),
-        TEST(a_route_may_lie_among_the_resources),
-        TEST(what_leads_nowhere_is_not_found),
+        TEST(discovery_paths_are_distinguished),
+        TEST(wildcard_route_captures_rest_of_path),
+        TEST(proxy_path_is_forwarded_verbatim),
+        TEST(sessions_use_create_verb_for_any_method),
+        TEST(fixed_route_can_be_under_resource_path),
+        TEST(unknown_paths_are_not_found),
         TEST(an_escaped_slash_cannot_leave_its_segment),
-        TEST(a_known_path_under_another_method_says_so),
+        TEST(wrong_method_is_reported),
         TEST(verbs_follow_method_and_shape),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

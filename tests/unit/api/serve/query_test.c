@@ -57,7 +57,7 @@ static void zero_grace_differs_from_none(void **state)
     assert_int_equal(query.grace_period_s, 0);
 }
 
-static void durations_are_gos(void **state)
+static void durations_use_go_syntax(void **state)
 {
     assert_int_equal(parse(state, "timeout=32s").timeout_ms, 32000);
     assert_int_equal(parse(state, "timeout=1m30s").timeout_ms, 90000);
@@ -71,7 +71,7 @@ static void durations_are_gos(void **state)
     assert_int_equal(parse_error(state, "timeout=fast"), TT_EBADREQUEST);
 }
 
-static void values_that_cannot_be_read_are_refused(void **state)
+static void malformed_values_are_rejected(void **state)
 {
     static const char *const texts[] = {
         "limit=-1",          "limit=ten",         "resourceVersion=abc",
@@ -88,7 +88,7 @@ static void unknown_parameters_are_ignored(void **state)
     assert_int_equal(query.limit, 3);
 }
 
-static void two_values_of_one_parameter_are_refused(void **state)
+static void conflicting_values_are_rejected(void **state)
 {
     assert_int_equal(parse(state, "limit=3&limit=3").limit, 3);
     assert_int_equal(parse_error(state, "limit=3&limit=4"), TT_EBADREQUEST);
@@ -104,7 +104,7 @@ static void an_escaped_name_is_the_same_name(void **state)
     assert_true(query.watch);
 }
 
-static void too_many_parameters_are_refused(void **state)
+static void too_many_parameters_are_rejected(void **state)
 {
     char text[512] = "";
     for (size_t i = 0; i < 100; i++) {
@@ -121,12 +121,12 @@ int main(void)
         TEST(parameters_are_decoded),
         TEST(absent_parameters_keep_their_defaults),
         TEST(zero_grace_differs_from_none),
-        TEST(durations_are_gos),
-        TEST(values_that_cannot_be_read_are_refused),
+        TEST(durations_use_go_syntax),
+        TEST(malformed_values_are_rejected),
         TEST(unknown_parameters_are_ignored),
-        TEST(two_values_of_one_parameter_are_refused),
+        TEST(conflicting_values_are_rejected),
         TEST(an_escaped_name_is_the_same_name),
-        TEST(too_many_parameters_are_refused),
+        TEST(too_many_parameters_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

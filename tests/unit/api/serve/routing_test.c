@@ -44,7 +44,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void one_group_comes_before_all(void **state)
+static void group_handler_overrides_wildcard(void **state)
 {
     const struct tt_str none = TT_STR("");
     assert_ptr_equal(api_routing_operation(*state, TT_VERB_CREATE, none, none), create_any);
@@ -63,7 +63,7 @@ static void the_order_of_features_does_not_matter(void **state)
                      update_scale);
 }
 
-static void what_nobody_does_has_no_handler(void **state)
+static void unregistered_operation_has_no_handler(void **state)
 {
     const struct tt_str none = TT_STR("");
     assert_null(api_routing_operation(*state, TT_VERB_UPDATE, none, none));
@@ -73,9 +73,9 @@ static void what_nobody_does_has_no_handler(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(one_group_comes_before_all, setup, teardown),
+        cmocka_unit_test_setup_teardown(group_handler_overrides_wildcard, setup, teardown),
         cmocka_unit_test_setup_teardown(the_order_of_features_does_not_matter, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_nobody_does_has_no_handler, setup, teardown),
+        cmocka_unit_test_setup_teardown(unregistered_operation_has_no_handler, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,7 @@
 
 enum { MAX = 8, REQUESTS = 12 };
 
-static void one_client_leaves_room_for_others(void **state)
+static void one_client_cannot_take_all_tunnels(void **state)
 {
     struct tt_api_worker *worker = TT_NEW(struct tt_api_worker);
     struct api_request *all = tt_xcalloc(REQUESTS, sizeof *all);
@@ -21,14 +21,14 @@ static void one_client_leaves_room_for_others(void **state)
         all[i].worker = worker;
         all[i].subject.actor = i < 5 ? TT_STR("ann") : i < 9 ? TT_STR("bob") : TT_STR("eve");
         tt_list_init(&all[i].tunnel);
-        assert_int_equal(api_tunnel_take(&all[i], NULL), i == 4 || i >= 9 ? TT_EBUSY : TT_OK);
+        assert_int_equal(api_tunnel_acquire(&all[i], NULL), i == 4 || i >= 9 ? TT_EBUSY : TT_OK);
     }
-    api_tunnel_give_back(&all[0]);
-    api_tunnel_give_back(&all[0]); /* a second release is a no-op */
+    api_tunnel_release(&all[0]);
+    api_tunnel_release(&all[0]); /* a second release is a no-op */
     assert_int_equal(worker->tunnels.count, MAX - 1);
-    assert_int_equal(api_tunnel_take(&all[9], NULL), TT_OK);
+    assert_int_equal(api_tunnel_acquire(&all[9], NULL), TT_OK);
     for (size_t i = 0; i < REQUESTS; i++) {
-        api_tunnel_give_back(&all[i]);
+        api_tunnel_release(&all[i]);
     }
     assert_int_equal(worker->tunnels.count, 0);
     tt_free(all);
@@ -37,6 +37,6 @@ static void one_client_leaves_room_for_others(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(one_client_leaves_room_for_others)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(one_client_cannot_take_all_tunnels)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,15 +9,15 @@
 #include "api/stepfunctions/mock.h"
 #include "base/mem.h"
 
-struct wanted {
-    const char *resource, *answer;
+struct test_case {
+    const char *resource, *response;
     const char *problem; /* NULL if valid */
     bool is_complete;
 };
 
-static void an_answer_must_fit_its_operation(void **state)
+static void response_must_match_operation_shape(void **state)
 {
-    static const struct wanted cases[] = {
+    static const struct test_case cases[] = {
         {"events:putEvents", "{}", NULL, true},
         {"events:putEvents", "[]", "Field 'result' must be an object", true},
         {"events:putEvents", "{\"Else\": 1}", NULL, true},
@@ -40,43 +40,43 @@ static void an_answer_must_fit_its_operation(void **state)
     };
     struct tt_arena *arena = tt_arena_new(1 << 12, 1 << 20);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const struct wanted *wanted = &cases[i];
-        struct states_answer answer = {.is_complete = wanted->is_complete};
+        const struct test_case *row = &cases[i];
+        struct states_mock response = {.is_strict = row->is_complete};
         yyjson_mut_doc *doc = NULL;
-        const char *name = tt_arena_printf(arena, "arn:aws:states:::%s", wanted->resource);
-        const char *shape = states_answer_shape(tt_str_c(name));
+        const char *name = tt_arena_printf(arena, "arn:aws:states:::%s", row->resource);
+        const char *shape = states_mock_shape(tt_str_c(name));
         assert_non_null(shape);
-        assert_int_equal(tt_json_parse(arena, tt_str_c(wanted->answer), TT_JSON_DUPLICATES_REFUSE,
+        assert_int_equal(tt_json_parse(arena, tt_str_c(row->response), TT_JSON_DUPLICATES_REJECT,
                                        NULL, &doc, NULL),
                          TT_OK);
-        bool is_good = states_answer_check(&answer, shape, yyjson_mut_doc_get_root(doc));
-        assert_string_equal(is_good ? "" : answer.problem,
-                            wanted->problem != NULL ? wanted->problem : "");
+        bool is_valid = states_mock_validate(&response, shape, yyjson_mut_doc_get_root(doc));
+        assert_string_equal(is_valid ? "" : response.error,
+                            row->problem != NULL ? row->problem : "");
     }
     tt_arena_free(arena);
     (void)state;
 }
 
 /* A dangling shape reference would accept any value. */
-static void every_shape_that_is_named_is_there(void **state)
+static void every_referenced_shape_exists(void **state)
 {
     for (const struct states_shape *shape = states_shapes; shape->name != NULL; shape++) {
         struct tt_str rest = tt_str_c(shape->text), part, name;
         while (tt_str_cut(&rest, ' ', &part)) {
             if (tt_str_cut(&part, '@', &name) && part.len > 0) {
-                assert_non_null(states_answer_shape(part));
+                assert_non_null(states_mock_shape(part));
             }
         }
     }
-    assert_null(states_answer_shape(TT_STR("arn:aws:states:::nobody:knows")));
+    assert_null(states_mock_shape(TT_STR("arn:aws:states:::nobody:knows")));
     (void)state;
 }
 
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test(an_answer_must_fit_its_operation),
-        cmocka_unit_test(every_shape_that_is_named_is_there),
+        cmocka_unit_test(response_must_match_operation_shape),
+        cmocka_unit_test(every_referenced_shape_exists),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

@@ -59,13 +59,13 @@ static void put(struct bench *b, unsigned name, char phase)
 
 static void follow(struct bench *b)
 {
-    bool is_whole = false;
-    for (int i = 0; i < 100 && !is_whole; i++) {
+    bool is_caught_up = false;
+    for (int i = 0; i < 100 && !is_caught_up; i++) {
         struct tt_version *version = tt_store_version(b->fixture.store);
-        is_whole = states_work_follow(b->work, version, b->scratch);
+        is_caught_up = states_work_sync(b->work, version, b->scratch);
         tt_version_unref(version);
     }
-    assert_true(is_whole);
+    assert_true(is_caught_up);
 }
 
 /* Asserts that the index returns exactly the unclaimed Tasks of `resource`. */
@@ -73,15 +73,15 @@ static void assert_found(struct bench *b, unsigned resource)
 {
     bool seen[NAMES] = {false};
     char text[8];
-    unsigned wanted = 0, found = 0;
+    unsigned expected = 0, found = 0;
     (void)snprintf(text, sizeof text, "w%u", resource);
     for (unsigned i = resource; i < NAMES; i += 2) {
-        wanted += b->phases[i] == 'f';
+        expected += b->phases[i] == 'f';
     }
     for (size_t choices = 1; choices <= NAMES; choices++) {
         struct tt_str name = states_work_find(b->work, TT_STR("shop"), tt_str_c(text), choices);
         uint64_t number = 0;
-        assert_int_equal(name.len > 0, wanted > 0);
+        assert_int_equal(name.len > 0, expected > 0);
         if (name.len > 0) {
             assert_true(tt_str_to_u64(tt_str_skip(name, 1), &number) && number < NAMES);
             assert_true(b->phases[number] == 'f' && number % 2 == resource);
@@ -89,10 +89,10 @@ static void assert_found(struct bench *b, unsigned resource)
             seen[number] = true;
         }
     }
-    assert_int_equal(found, wanted);
+    assert_int_equal(found, expected);
 }
 
-static void it_finds_what_a_look_at_all_would(void **state)
+static void index_matches_full_scan(void **state)
 {
     struct bench *b = *state;
     static const char phases[] = {0, 'f', 'r'};
@@ -109,7 +109,7 @@ static void it_finds_what_a_look_at_all_would(void **state)
 }
 
 /* Catching up is incremental, so a backlog does not block the thread's other requests. */
-static void a_long_pause_is_caught_up_with_in_steps(void **state)
+static void backlog_is_processed_incrementally(void **state)
 {
     enum { MANY = 10000 };
     struct bench *b = *state;
@@ -118,14 +118,14 @@ static void a_long_pause_is_caught_up_with_in_steps(void **state)
         put(b, i % NAMES, i / NAMES % 2 == 0 ? 'r' : 'f');
     }
     struct tt_version *version = tt_store_version(b->fixture.store);
-    assert_false(states_work_follow(b->work, version, b->scratch));
+    assert_false(states_work_sync(b->work, version, b->scratch));
     tt_version_unref(version);
     follow(b);
     assert_found(b, 0);
     assert_found(b, 1);
 }
 
-static void others_have_tasks_of_their_own(void **state)
+static void tasks_are_scoped_by_namespace_and_resource(void **state)
 {
     struct bench *b = *state;
     put(b, 0, 'f');
@@ -137,9 +137,9 @@ static void others_have_tasks_of_their_own(void **state)
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test_setup_teardown(it_finds_what_a_look_at_all_would, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_long_pause_is_caught_up_with_in_steps, setup, teardown),
-        cmocka_unit_test_setup_teardown(others_have_tasks_of_their_own, setup, teardown),
+        cmocka_unit_test_setup_teardown(index_matches_full_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(backlog_is_processed_incrementally, setup, teardown),
+        cmocka_unit_test_setup_teardown(tasks_are_scoped_by_namespace_and_resource, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

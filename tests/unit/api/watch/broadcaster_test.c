@@ -24,7 +24,7 @@ struct bench {
     struct tt_registry *registry;
     struct tt_kinds *kinds;
     const struct tt_kind *configmaps;
-    struct tt_watch_hub *hub;
+    struct tt_broadcaster *broadcaster;
     struct tt_clock clock;
     uint64_t now_ms;
     struct client client[3];
@@ -72,7 +72,7 @@ static int setup(void **state)
         tt_kinds_resource(bench->kinds, TT_STR(""), TT_STR("v1"), TT_STR("configmaps"));
     bench->now_ms = 1000000;
     bench->clock = (struct tt_clock){bench_ns, bench_wall, bench};
-    bench->hub = tt_watch_hub_new(bench->fixture.store, NULL, &bench->clock, 3);
+    bench->broadcaster = tt_broadcaster_new(bench->fixture.store, NULL, &bench->clock, 3);
     *state = bench;
     return 0;
 }
@@ -80,8 +80,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct bench *bench = *state;
-    tt_watch_hub_close(bench->hub);
-    tt_watch_hub_free(bench->hub);
+    tt_broadcaster_close(bench->broadcaster);
+    tt_broadcaster_free(bench->broadcaster);
     tt_kinds_unref(bench->kinds);
     tt_registry_free(bench->registry);
     store_fixture_fini(&bench->fixture);
@@ -92,14 +92,14 @@ static int teardown(void **state)
 
 static void work(struct bench *bench)
 {
-    for (unsigned i = 0; i < 1000 && tt_watch_hub_work(bench->hub); i++) {
+    for (unsigned i = 0; i < 1000 && tt_broadcaster_work(bench->broadcaster); i++) {
     }
 }
 
 static void publish(struct bench *bench)
 {
     struct tt_version *version = tt_store_version(bench->fixture.store);
-    tt_watch_hub_publish(bench->hub, version);
+    tt_broadcaster_publish(bench->broadcaster, version);
     tt_version_unref(version);
     work(bench);
 }
@@ -129,7 +129,7 @@ static struct tt_watch_config config_for(struct bench *bench, unsigned index)
 
 static int start(struct bench *bench, unsigned index, const struct tt_watch_config *config)
 {
-    int r = tt_watch_start(bench->hub, config, &bench->client[index].watch, NULL);
+    int r = tt_watch_start(bench->broadcaster, config, &bench->client[index].watch, NULL);
     if (r == TT_OK) {
         tt_watch_run(bench->client[index].watch);
         work(bench);
@@ -214,7 +214,7 @@ static void put_with_status(struct bench *bench, const char *label, const char *
     (void)store_fixture_put(&bench->fixture, "o/core/pods/a/x", json);
 }
 
-static void changes_of_the_status_alone_can_be_left_out(void **state)
+static void status_only_changes_can_be_omitted(void **state)
 {
     struct bench *bench = *state;
     for (unsigned i = 0; i < 2; i++) {
@@ -285,7 +285,7 @@ static void a_node_sees_its_own_pods(void **state)
 }
 
 /* A label called nodeName neither hides nor replaces spec.nodeName. */
-static void a_label_is_no_node(void **state)
+static void node_name_label_is_ignored(void **state)
 {
     struct bench *bench = *state;
     watch_node(bench, 0, "spec.nodeName=n1");
@@ -303,7 +303,7 @@ static void a_label_is_no_node(void **state)
 }
 
 /* An annotation contains text that resembles the end of the metadata and a spec.nodeName. */
-static void a_pod_comes_to_its_node_when_it_is_bound(void **state)
+static void node_watch_sees_pod_once_bound(void **state)
 {
 #define MARKED                                                                                     \
     "{\"metadata\":{\"name\":\"x\",\"annotations\":{\"a\":\"}},\\\"spec\\\":{\\\"nodeName\\\":"    \
@@ -330,7 +330,7 @@ static void a_pod_comes_to_its_node_when_it_is_bound(void **state)
 }
 
 /* In a custom resource, spec.nodeName can be a number. */
-static void a_node_of_users_is_any_value(void **state)
+static void custom_resource_node_name_can_be_any_type(void **state)
 {
     static const char json[] =
         "{\"kind\":\"CustomResourceDefinition\",\"apiVersion\":\"apiextensions.k8s.io/v1\","
@@ -395,7 +395,7 @@ static void resuming_gives_exactly_what_was_missed(void **state)
     assert_line(&bench->client[0], 2, "ADDED", "\"name\":\"w\"");
 }
 
-static void listing_first_shows_what_is_there_then_what_comes(void **state)
+static void initial_events_precede_changes(void **state)
 {
     struct bench *bench = *state;
     (void)put(bench, "a", "x", "1");
@@ -464,7 +464,7 @@ static void an_emptied_store_repeats_nothing(void **state)
     assert_line(client, 3, "MODIFIED", "\"app\":\"4\"");
 }
 
-static void a_stalled_client_is_told_where_to_resume(void **state)
+static void stalled_client_gets_final_bookmark(void **state)
 {
     struct bench *bench = *state;
     struct tt_watch_config config = config_for(bench, 0);
@@ -476,10 +476,10 @@ static void a_stalled_client_is_told_where_to_resume(void **state)
     (void)put(bench, "a", "x", "2");
     publish(bench);
     bench->now_ms += 4000;
-    tt_watch_hub_tick(bench->hub, bench->now_ms);
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms);
     assert_false(client->ended);
     bench->now_ms += 1000;
-    tt_watch_hub_tick(bench->hub, bench->now_ms);
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms);
     assert_true(client->ended);
     char revision[64];
     (void)snprintf(revision, sizeof revision, "\"resourceVersion\":\"%llu\"",
@@ -491,16 +491,16 @@ static void bookmarks_carry_the_newest_revision(void **state)
 {
     struct bench *bench = *state;
     struct tt_watch_config config = config_for(bench, 0);
-    struct tt_watch_config silent = config_for(bench, 1);
+    struct tt_watch_config no_bookmarks = config_for(bench, 1);
     config.bookmarks = true;
     config.ns = TT_STR("quiet");
-    silent.ns = TT_STR("quiet");
+    no_bookmarks.ns = TT_STR("quiet");
     assert_int_equal(start(bench, 0, &config), TT_OK);
-    assert_int_equal(start(bench, 1, &silent), TT_OK);
+    assert_int_equal(start(bench, 1, &no_bookmarks), TT_OK);
     uint64_t newest = put(bench, "a", "x", "1");
     publish(bench);
     bench->now_ms += 1000;
-    tt_watch_hub_tick(bench->hub, bench->now_ms);
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms);
     char revision[64];
     (void)snprintf(revision, sizeof revision, "\"resourceVersion\":\"%llu\"",
                    (unsigned long long)newest);
@@ -519,11 +519,11 @@ static size_t lines_after_a_second(struct bench *bench)
 {
     publish(bench);
     bench->now_ms += 1000;
-    tt_watch_hub_tick(bench->hub, bench->now_ms);
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms);
     return bench->client[0].count;
 }
 
-static void one_of_many_is_told_seldom_but_in_time(void **state)
+static void throttled_bookmarks_stay_ahead_of_compaction(void **state)
 {
     struct bench *bench = *state;
     struct tt_watch_config config = config_for(bench, 0);
@@ -532,7 +532,7 @@ static void one_of_many_is_told_seldom_but_in_time(void **state)
         revision = put(bench, "a", "x", "1");
     }
     config.bookmarks = true;
-    config.is_of_many = true;
+    config.sparse_bookmarks = true;
     config.ns = TT_STR("quiet");
     config.revision = revision;
     assert_int_equal(start(bench, 0, &config), TT_OK);
@@ -559,7 +559,7 @@ static void one_of_many_is_told_seldom_but_in_time(void **state)
     assert_int_equal(lines_after_a_second(bench), 3);
 }
 
-static void a_compacted_revision_is_refused(void **state)
+static void compacted_revision_is_rejected(void **state)
 {
     struct bench *bench = *state;
     uint64_t first = put(bench, "a", "x", "1");
@@ -569,7 +569,7 @@ static void a_compacted_revision_is_refused(void **state)
     struct tt_watch_config config = config_for(bench, 0);
     config.revision = first;
     assert_int_equal(start(bench, 0, &config), TT_EEXPIRED);
-    assert_int_equal(tt_watch_hub_count(bench->hub), 0);
+    assert_int_equal(tt_broadcaster_count(bench->broadcaster), 0);
 }
 
 static void compaction_under_a_blocked_watch_is_an_error_event(void **state)
@@ -602,7 +602,7 @@ static void the_number_of_watches_is_bounded_per_client(void **state)
         assert_int_equal(start(bench, i, &config), TT_OK);
     }
     struct tt_watch *more = NULL;
-    assert_int_equal(tt_watch_start(bench->hub, &config, &more, NULL), TT_EBUSY);
+    assert_int_equal(tt_watch_start(bench->broadcaster, &config, &more, NULL), TT_EBUSY);
     tt_watch_cancel(bench->client[0].watch);
     bench->client[0].watch = NULL;
     assert_int_equal(start(bench, 0, &config), TT_OK);
@@ -614,9 +614,9 @@ static void a_watch_ends_at_its_deadline(void **state)
     struct tt_watch_config config = config_for(bench, 0);
     config.deadline_ms = bench->now_ms + 10000;
     assert_int_equal(start(bench, 0, &config), TT_OK);
-    tt_watch_hub_tick(bench->hub, bench->now_ms + 9999);
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms + 9999);
     assert_false(bench->client[0].ended);
-    tt_watch_hub_tick(bench->hub, bench->now_ms + 10000);
+    tt_broadcaster_tick(bench->broadcaster, bench->now_ms + 10000);
     assert_true(bench->client[0].ended);
 }
 
@@ -641,20 +641,20 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(changes_come_once_and_in_order),
         TEST(scopes_do_not_leak),
-        TEST(changes_of_the_status_alone_can_be_left_out),
+        TEST(status_only_changes_can_be_omitted),
         TEST(a_node_sees_its_own_pods),
-        TEST(a_label_is_no_node),
-        TEST(a_pod_comes_to_its_node_when_it_is_bound),
-        TEST(a_node_of_users_is_any_value),
+        TEST(node_name_label_is_ignored),
+        TEST(node_watch_sees_pod_once_bound),
+        TEST(custom_resource_node_name_can_be_any_type),
         TEST(leaving_the_selector_is_a_deletion),
         TEST(resuming_gives_exactly_what_was_missed),
-        TEST(listing_first_shows_what_is_there_then_what_comes),
+        TEST(initial_events_precede_changes),
         TEST(a_slow_client_misses_nothing),
         TEST(an_emptied_store_repeats_nothing),
-        TEST(a_stalled_client_is_told_where_to_resume),
+        TEST(stalled_client_gets_final_bookmark),
         TEST(bookmarks_carry_the_newest_revision),
-        TEST(one_of_many_is_told_seldom_but_in_time),
-        TEST(a_compacted_revision_is_refused),
+        TEST(throttled_bookmarks_stay_ahead_of_compaction),
+        TEST(compacted_revision_is_rejected),
         TEST(compaction_under_a_blocked_watch_is_an_error_event),
         TEST(the_number_of_watches_is_bounded_per_client),
         TEST(a_watch_ends_at_its_deadline),

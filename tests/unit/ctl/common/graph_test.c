@@ -3,7 +3,7 @@
 
 #include "tests/support/golden.h"
 
-static const struct ctl_graph_words words = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
+static const struct ctl_graph_headers words = {"RESOURCE", "OBJECT", "DEPENDS-ON", NULL};
 
 static int draw(const char *form, struct tt_buf *text)
 {
@@ -14,7 +14,7 @@ static int draw(const char *form, struct tt_buf *text)
     return r;
 }
 
-static void a_stack_is_a_table_a_graph_for_graphviz_or_a_picture(void **state)
+static void graph_renders_as_text_dot_and_svg(void **state)
 {
     static const char *const forms[][2] = {
         {"text", "graph_text"}, {"dot", "graph_dot"}, {"svg", "graph_svg"}};
@@ -27,7 +27,7 @@ static void a_stack_is_a_table_a_graph_for_graphviz_or_a_picture(void **state)
     }
 }
 
-static void another_form_is_refused(void **state)
+static void unknown_format_is_rejected(void **state)
 {
     struct tt_buf text;
     (void)state;
@@ -39,8 +39,8 @@ static void another_form_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stack_is_a_table_a_graph_for_graphviz_or_a_picture),
-        cmocka_unit_test(another_form_is_refused),
+        cmocka_unit_test(graph_renders_as_text_dot_and_svg),
+        cmocka_unit_test(unknown_format_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

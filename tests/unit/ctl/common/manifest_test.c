@@ -50,7 +50,7 @@ static void assert_object(struct fixture *fixture, const char *json)
     assert_true(same);
 }
 
-static void assert_refused(struct fixture *fixture, const char *text, const char *why)
+static void assert_rejected(struct fixture *fixture, const char *text, const char *why)
 {
     assert_int_not_equal(parse(fixture, text), TT_OK);
     if (strstr(tt_err_cause(&fixture->err), why) == NULL) {
@@ -82,7 +82,7 @@ static void a_field_that_is_missing_has_the_line_of_its_nearest_parent(void **st
     assert_int_equal(ctl_object_line(object, TT_STR("")), 1);
 }
 
-static void plain_scalars_become_what_kubernetes_makes_of_them(void **state)
+static void plain_scalars_are_typed_as_in_kubernetes(void **state)
 {
     struct fixture *fixture = *state;
     assert_int_equal(parse(fixture, "apiVersion: v1\nkind: X\na: 0644\nb: 0x1F\nc: 1.50\nd: ~\n"
@@ -142,24 +142,24 @@ static const struct {
     {"1e400", "\"1e400\"", "1e400"},
 };
 
-static bool same_value(yyjson_mut_val *is, const char *json)
+static bool same_value(yyjson_mut_val *actual, const char *json)
 {
     yyjson_doc *doc = yyjson_read(json, strlen(json), 0);
-    yyjson_val *should = yyjson_doc_get_root(doc);
+    yyjson_val *expected = yyjson_doc_get_root(doc);
     double number = 0;
-    bool same = yyjson_is_num(should)
-                    ? tt_json_to_double(is, &number) && !(number < yyjson_get_num(should)) &&
-                          !(number > yyjson_get_num(should))
-                : yyjson_is_str(should)
-                    ? tt_str_eq_c(tt_json_mut_str_of(is), yyjson_get_str(should))
-                    : yyjson_mut_get_type(is) == yyjson_get_type(should) &&
-                          yyjson_mut_get_bool(is) == yyjson_get_bool(should);
+    bool same = yyjson_is_num(expected)
+                    ? tt_json_to_double(actual, &number) && !(number < yyjson_get_num(expected)) &&
+                          !(number > yyjson_get_num(expected))
+                : yyjson_is_str(expected)
+                    ? tt_str_eq_c(tt_json_mut_str_of(actual), yyjson_get_str(expected))
+                    : yyjson_mut_get_type(actual) == yyjson_get_type(expected) &&
+                          yyjson_mut_get_bool(actual) == yyjson_get_bool(expected);
     yyjson_doc_free(doc);
     return same;
 }
 
 /* A manifest must yield the same object in tuttictl and kubectl, unless tuttictl rejects it. */
-static void scalars_and_keys_are_refused_or_read_as_kubectl_reads_them(void **state)
+static void scalars_and_keys_match_kubectl_or_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
     for (size_t i = 0; i < sizeof readings / sizeof readings[0]; i++) {
@@ -185,7 +185,7 @@ static void scalars_and_keys_are_refused_or_read_as_kubectl_reads_them(void **st
     }
 }
 
-static void what_all_readers_agree_on_is_taken(void **state)
+static void unambiguous_yaml_is_accepted(void **state)
 {
     struct fixture *fixture = *state;
     assert_int_equal(parse(fixture, OBJECT "a: {8080: 1, true: 2, 1.5: 3, x_1: 4, -1: 5}\n"
@@ -194,7 +194,7 @@ static void what_all_readers_agree_on_is_taken(void **state)
     assert_int_equal(fixture->manifest.count, 1);
 }
 
-static void lists_are_taken_apart_and_namespaces_are_not_lost(void **state)
+static void lists_are_flattened_and_keep_namespaces(void **state)
 {
     struct fixture *fixture = *state;
     assert_int_equal(parse(fixture, "{\"apiVersion\":\"v1\",\"kind\":\"List\",\"items\":["
@@ -206,7 +206,7 @@ static void lists_are_taken_apart_and_namespaces_are_not_lost(void **state)
     assert_int_equal(fixture->manifest.items[2].line, 2);
 }
 
-static void aliases_stand_for_their_anchor(void **state)
+static void aliases_expand_to_their_anchor(void **state)
 {
     struct fixture *fixture = *state;
     assert_int_equal(parse(fixture, "apiVersion: v1\nkind: X\na: &x {b: 1}\nc: *x\n"), 0);
@@ -214,39 +214,39 @@ static void aliases_stand_for_their_anchor(void **state)
                   "{\"apiVersion\":\"v1\",\"kind\":\"X\",\"a\":{\"b\":1},\"c\":{\"b\":1}}");
 }
 
-static void what_readers_understand_differently_is_refused(void **state)
+static void ambiguous_yaml_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
-    assert_refused(fixture, OBJECT "a: yes\n", "f.yaml:4: yes is a boolean to some");
+    assert_rejected(fixture, OBJECT "a: yes\n", "f.yaml:4: yes is a boolean to some");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, OBJECT "a: &x {b: 1}\nc:\n  <<: *x\n", "f.yaml:6: merge keys");
+    assert_rejected(fixture, OBJECT "a: &x {b: 1}\nc:\n  <<: *x\n", "f.yaml:6: merge keys");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, OBJECT "a: .inf\n", "f.yaml:4: JSON has no infinity");
+    assert_rejected(fixture, OBJECT "a: .inf\n", "f.yaml:4: JSON has no infinity");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, OBJECT "a: !ruby/object 1\n", "f.yaml:4: the tag");
+    assert_rejected(fixture, OBJECT "a: !ruby/object 1\n", "f.yaml:4: the tag");
     assert_int_equal(fixture->manifest.count, 0);
 }
 
-static void mistakes_are_told_with_their_line(void **state)
+static void errors_report_their_line(void **state)
 {
     struct fixture *fixture = *state;
-    assert_refused(fixture, OBJECT "a: [1\n", "f.yaml:");
+    assert_rejected(fixture, OBJECT "a: [1\n", "f.yaml:");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, OBJECT "a: 1\na: 2\n", "f.yaml:5:");
+    assert_rejected(fixture, OBJECT "a: 1\na: 2\n", "f.yaml:5:");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, "---\nkind: X\n", "f.yaml:2: apiVersion is missing");
+    assert_rejected(fixture, "---\nkind: X\n", "f.yaml:2: apiVersion is missing");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, "just text\n", "f.yaml:1: not an object");
+    assert_rejected(fixture, "just text\n", "f.yaml:1: not an object");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, "{\"a\":1,\n\"b\":}", "f.yaml:2: not JSON");
+    assert_rejected(fixture, "{\"a\":1,\n\"b\":}", "f.yaml:2: not JSON");
     tt_err_init(&fixture->err);
-    assert_refused(fixture, "a: \xff\n", "not UTF-8");
+    assert_rejected(fixture, "a: \xff\n", "not UTF-8");
 }
 
 static void an_alias_bomb_ends_at_the_budget(void **state)
 {
     struct fixture *fixture = *state;
-    assert_refused(fixture,
+    assert_rejected(fixture,
                    OBJECT "a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\n"
                           "c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\n"
                           "d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n"
@@ -256,7 +256,7 @@ static void an_alias_bomb_ends_at_the_budget(void **state)
                    "more than 200,000 values");
 }
 
-static void a_cycle_and_deep_nesting_end_at_the_depth(void **state)
+static void cycles_and_deep_nesting_hit_depth_limit(void **state)
 {
     struct fixture *fixture = *state;
     char deep[2048] = OBJECT "a: ";
@@ -274,15 +274,15 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(documents_are_split_and_know_their_lines),
         TEST(a_field_that_is_missing_has_the_line_of_its_nearest_parent),
-        TEST(plain_scalars_become_what_kubernetes_makes_of_them),
-        TEST(scalars_and_keys_are_refused_or_read_as_kubectl_reads_them),
-        TEST(what_all_readers_agree_on_is_taken),
-        TEST(lists_are_taken_apart_and_namespaces_are_not_lost),
-        TEST(aliases_stand_for_their_anchor),
-        TEST(what_readers_understand_differently_is_refused),
-        TEST(mistakes_are_told_with_their_line),
+        TEST(plain_scalars_are_typed_as_in_kubernetes),
+        TEST(scalars_and_keys_match_kubectl_or_are_rejected),
+        TEST(unambiguous_yaml_is_accepted),
+        TEST(lists_are_flattened_and_keep_namespaces),
+        TEST(aliases_expand_to_their_anchor),
+        TEST(ambiguous_yaml_is_rejected),
+        TEST(errors_report_their_line),
         TEST(an_alias_bomb_ends_at_the_budget),
-        TEST(a_cycle_and_deep_nesting_end_at_the_depth),
+        TEST(cycles_and_deep_nesting_hit_depth_limit),
     };
 #undef TEST
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,14 +13,14 @@
 #include "ctl/common/manifest.h"
 #include "ctl/common/table.h"
 
-static void assert_yaml(const char *json, const char *wanted)
+static void assert_yaml(const char *json, const char *expected)
 {
     struct tt_buf text;
     tt_buf_init(&text, 1 << 20);
     yyjson_doc *doc = yyjson_read(json, strlen(json), YYJSON_READ_NUMBER_AS_RAW);
     assert_non_null(doc);
     ctl_write_yaml(&text, yyjson_doc_get_root(doc));
-    bool same = tt_str_eq_c(tt_buf_view(&text), wanted);
+    bool same = tt_str_eq_c(tt_buf_view(&text), expected);
     if (!same) {
         print_message("got\n%s", text.ptr);
     }
@@ -36,7 +36,7 @@ static void yaml_is_written_in_block_style(void **state)
                 "a:\n- b: 1\n  c:\n  - x\n  - - 2\n- {}\nd: {}\ne: []\nf: null\n");
 }
 
-static void what_looks_like_something_else_is_quoted(void **state)
+static void ambiguous_strings_are_quoted(void **state)
 {
     (void)state;
     assert_yaml(
@@ -54,7 +54,7 @@ static void lines_become_a_block(void **state)
 }
 
 /* Writes random objects as YAML and checks that the manifest parser returns the same objects. */
-static void yaml_reads_back_as_it_was(void **state)
+static void yaml_round_trips(void **state)
 {
     (void)state;
     uint64_t seed = tt_random_u64();
@@ -98,7 +98,7 @@ static void yaml_reads_back_as_it_was(void **state)
     }
 }
 
-static void columns_line_up_and_nothing_steers_the_terminal(void **state)
+static void columns_align_and_control_characters_are_masked(void **state)
 {
     (void)state;
     struct tt_buf text;
@@ -118,7 +118,7 @@ static void columns_line_up_and_nothing_steers_the_terminal(void **state)
 }
 
 /* Asserts that writing `table` prints `expected` to standard error. */
-static void assert_told(struct ctl_table *table, const char *expected)
+static void assert_stderr(struct ctl_table *table, const char *expected)
 {
     FILE *file = tmpfile();
     assert_non_null(file);
@@ -138,56 +138,56 @@ static void assert_told(struct ctl_table *table, const char *expected)
     assert_string_equal(text, expected);
 }
 
-static void rows_that_are_left_out_are_told(void **state)
+static void omitted_rows_are_reported(void **state)
 {
     (void)state;
     struct ctl_table *table = ctl_table_new(1);
     for (size_t i = 0; i < CTL_TABLE_ROWS_MAX; i++) {
         ctl_table_c(table, "x");
     }
-    assert_told(table, "");
+    assert_stderr(table, "");
     for (size_t i = 0; i < CTL_TABLE_ROWS_MAX + 3; i++) {
         ctl_table_c(table, "x");
     }
-    assert_told(table, "3 more rows are not shown: select fewer, or use -o json\n");
-    assert_told(table, "");
+    assert_stderr(table, "3 more rows are not shown: select fewer, or use -o json\n");
+    assert_stderr(table, "");
     ctl_table_free(table);
 }
 
-static void paths_lead_to_values(void **state)
+static void jsonpath_selects_values(void **state)
 {
     (void)state;
     const char json[] = "{\"a\":{\"b\":[{\"c.d\":7}]}}";
     yyjson_doc *doc = yyjson_read(json, sizeof json - 1, YYJSON_READ_NUMBER_AS_RAW);
     yyjson_val *root = yyjson_doc_get_root(doc);
-    bool is_there = false;
+    bool exists = false;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 100);
-    assert_int_equal(ctl_jsonpath(root, TT_STR("{.a.b[0]['c.d']}"), &text, &is_there, NULL), 0);
-    assert_true(is_there && tt_str_eq_c(tt_buf_view(&text), "7"));
-    assert_int_equal(ctl_jsonpath(root, TT_STR("a.x.y"), &text, &is_there, NULL), 0);
-    assert_false(is_there);
+    assert_int_equal(ctl_jsonpath(root, TT_STR("{.a.b[0]['c.d']}"), &text, &exists, NULL), 0);
+    assert_true(exists && tt_str_eq_c(tt_buf_view(&text), "7"));
+    assert_int_equal(ctl_jsonpath(root, TT_STR("a.x.y"), &text, &exists, NULL), 0);
+    assert_false(exists);
     const char *const bad[] = {"", "{}", "{.a[*]}", "{.a[?(@.x)]}", "{..a}", "{.a[}", "{.a['x]}"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        int r = ctl_jsonpath(root, tt_str_c(bad[i]), &text, &is_there, NULL);
+        int r = ctl_jsonpath(root, tt_str_c(bad[i]), &text, &exists, NULL);
         assert_int_equal(r, TT_EBADREQUEST);
     }
     yyjson_doc_free(doc);
 }
 
-static void assert_template(yyjson_val *root, const char *text, int code, const char *wanted)
+static void assert_template(yyjson_val *root, const char *text, int code, const char *expected)
 {
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 4096);
     tt_buf_c(&buf, "");
     int r = ctl_template(root, tt_str_c(text), &buf, NULL);
-    if (r != code || (r == TT_OK && !tt_str_eq_c(tt_buf_view(&buf), wanted))) {
+    if (r != code || (r == TT_OK && !tt_str_eq_c(tt_buf_view(&buf), expected))) {
         print_error("%s: %d, %.*s\n", text, r, TT_STR_ARG(tt_buf_view(&buf)));
         fail();
     }
 }
 
-static void templates_are_filled(void **state)
+static void templates_are_rendered(void **state)
 {
     (void)state;
     const char json[] = "{\"a\":[{\"n\":\"x\",\"v\":[1,2]},{\"n\":\"y\",\"v\":[]}],"
@@ -230,13 +230,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(yaml_is_written_in_block_style),
-        cmocka_unit_test(what_looks_like_something_else_is_quoted),
+        cmocka_unit_test(ambiguous_strings_are_quoted),
         cmocka_unit_test(lines_become_a_block),
-        cmocka_unit_test(yaml_reads_back_as_it_was),
-        cmocka_unit_test(columns_line_up_and_nothing_steers_the_terminal),
-        cmocka_unit_test(rows_that_are_left_out_are_told),
-        cmocka_unit_test(paths_lead_to_values),
-        cmocka_unit_test(templates_are_filled),
+        cmocka_unit_test(yaml_round_trips),
+        cmocka_unit_test(columns_align_and_control_characters_are_masked),
+        cmocka_unit_test(omitted_rows_are_reported),
+        cmocka_unit_test(jsonpath_selects_values),
+        cmocka_unit_test(templates_are_rendered),
         cmocka_unit_test(exit_codes_are_as_documented),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

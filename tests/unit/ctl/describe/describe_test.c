@@ -55,19 +55,19 @@ static void a_replicaset_counts_its_own_pods(void **state)
     assert_golden("replicaset");
 }
 
-static void a_pod_shows_what_became_of_its_containers(void **state)
+static void pod_shows_container_states(void **state)
 {
     (void)state;
     assert_golden("pod");
 }
 
-static void a_pod_on_its_way_out_is_terminating(void **state)
+static void deleted_pod_is_terminating(void **state)
 {
     (void)state;
     assert_golden("pod_leaving");
 }
 
-static void a_node_shows_what_its_pods_take(void **state)
+static void node_shows_allocated_resources(void **state)
 {
     (void)state;
     assert_golden("node");
@@ -79,7 +79,7 @@ static void secrets_are_shown_by_size(void **state)
     assert_golden("secret");
 }
 
-static void assert_related(const char *json, const char *wanted)
+static void assert_related(const char *json, const char *expected)
 {
     struct tt_buf path;
     tt_buf_init(&path, 4096);
@@ -87,11 +87,11 @@ static void assert_related(const char *json, const char *wanted)
     yyjson_doc *doc = golden_parse(tt_str_c(json));
     ctl_describe_related(yyjson_doc_get_root(doc), &path);
     yyjson_doc_free(doc);
-    assert_string_equal(path.ptr != NULL ? path.ptr : "", wanted);
+    assert_string_equal(path.ptr != NULL ? path.ptr : "", expected);
     tt_buf_fini(&path);
 }
 
-static void what_is_read_beside_an_object_goes_by_its_kind(void **state)
+static void related_path_depends_on_kind(void **state)
 {
     (void)state;
     assert_related("{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{"
@@ -109,7 +109,7 @@ static void what_is_read_beside_an_object_goes_by_its_kind(void **state)
     assert_related("{\"apiVersion\":\"other/v1\",\"kind\":\"Node\"}", "");
 }
 
-static void values_of_a_section_stand_in_one_column(void **state)
+static void section_values_are_aligned(void **state)
 {
     (void)state;
     struct ctl_page *page = ctl_page_new();
@@ -140,12 +140,12 @@ int main(void)
         cmocka_unit_test(a_deployment_shows_its_template_and_its_sets),
         cmocka_unit_test(sets_that_could_not_be_read_are_unknown),
         cmocka_unit_test(a_replicaset_counts_its_own_pods),
-        cmocka_unit_test(a_pod_shows_what_became_of_its_containers),
-        cmocka_unit_test(a_pod_on_its_way_out_is_terminating),
-        cmocka_unit_test(a_node_shows_what_its_pods_take),
+        cmocka_unit_test(pod_shows_container_states),
+        cmocka_unit_test(deleted_pod_is_terminating),
+        cmocka_unit_test(node_shows_allocated_resources),
         cmocka_unit_test(secrets_are_shown_by_size),
-        cmocka_unit_test(what_is_read_beside_an_object_goes_by_its_kind),
-        cmocka_unit_test(values_of_a_section_stand_in_one_column),
+        cmocka_unit_test(related_path_depends_on_kind),
+        cmocka_unit_test(section_values_are_aligned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

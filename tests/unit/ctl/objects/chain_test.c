@@ -55,32 +55,32 @@ static void assert_golden(const char *name)
     tt_buf_fini(&text);
 }
 
-static void a_stack_leads_to_the_pod_that_finds_no_room(void **state)
+static void stack_is_traced_to_unschedulable_pod(void **state)
 {
     (void)state;
     assert_golden("why_stack");
 }
 
-static void what_is_not_there_yet_waits_for_what_its_stack_says(void **state)
+static void uncreated_object_shows_stack_dependency(void **state)
 {
     (void)state;
     assert_golden("why_waiting");
 }
 
-static void a_container_that_ends_says_how(void **state)
+static void crashed_container_shows_termination_reason(void **state)
 {
     (void)state;
     assert_golden("why_crash");
 }
 
-static void sets_and_jobs_lead_to_their_pods(void **state)
+static void statefulsets_and_jobs_are_traced_to_pods(void **state)
 {
     (void)state;
     assert_golden("why_statefulset");
     assert_golden("why_job");
 }
 
-static void a_pool_leads_to_what_keeps_a_server_from_its_work(void **state)
+static void pool_is_traced_to_blocked_server(void **state)
 {
     (void)state;
     assert_golden("why_pool");
@@ -93,13 +93,13 @@ static void a_claim_without_a_volume_waits(void **state)
     assert_golden("why_claim");
 }
 
-static void what_may_not_be_seen_ends_the_chain(void **state)
+static void forbidden_object_ends_chain(void **state)
 {
     (void)state;
     assert_golden("why_hidden");
 }
 
-static void what_nobody_makes_is_not_found(void **state)
+static void unmanaged_missing_object_is_not_found(void **state)
 {
     struct tt_buf text;
     (void)state;
@@ -110,14 +110,14 @@ static void what_nobody_makes_is_not_found(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stack_leads_to_the_pod_that_finds_no_room),
-        cmocka_unit_test(what_is_not_there_yet_waits_for_what_its_stack_says),
-        cmocka_unit_test(a_container_that_ends_says_how),
-        cmocka_unit_test(sets_and_jobs_lead_to_their_pods),
-        cmocka_unit_test(a_pool_leads_to_what_keeps_a_server_from_its_work),
+        cmocka_unit_test(stack_is_traced_to_unschedulable_pod),
+        cmocka_unit_test(uncreated_object_shows_stack_dependency),
+        cmocka_unit_test(crashed_container_shows_termination_reason),
+        cmocka_unit_test(statefulsets_and_jobs_are_traced_to_pods),
+        cmocka_unit_test(pool_is_traced_to_blocked_server),
         cmocka_unit_test(a_claim_without_a_volume_waits),
-        cmocka_unit_test(what_may_not_be_seen_ends_the_chain),
-        cmocka_unit_test(what_nobody_makes_is_not_found),
+        cmocka_unit_test(forbidden_object_ends_chain),
+        cmocka_unit_test(unmanaged_missing_object_is_not_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

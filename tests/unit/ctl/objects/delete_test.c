@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-static void assert_refused(const char *format)
+static void assert_rejected(const char *format)
 {
     char copy[16];
     (void)snprintf(copy, sizeof copy, "%s", format);
@@ -21,19 +21,19 @@ static void assert_refused(const char *format)
     assert_non_null(strstr(tt_err_cause(&err), "give name"));
 }
 
-static void formats_other_than_name_are_refused(void **state)
+static void formats_other_than_name_are_rejected(void **state)
 {
     (void)state;
-    assert_refused("json");
-    assert_refused("yaml");
-    assert_refused("wide");
-    assert_refused("odd");
+    assert_rejected("json");
+    assert_rejected("yaml");
+    assert_rejected("wide");
+    assert_rejected("odd");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(formats_other_than_name_are_refused),
+        cmocka_unit_test(formats_other_than_name_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,7 +59,7 @@ static void read_all(const struct pki *pki, const char *name, struct tt_buf *ret
 }
 
 /* Asserts that issuing a certificate fails with TT_EEXISTS and leaves `file` unchanged. */
-static void assert_refused(const struct pki *pki, const char *role, const char *name,
+static void assert_not_overwritten(const struct pki *pki, const char *role, const char *name,
                            const char *file)
 {
     TT_AUTO_BUF struct tt_buf before = {0};
@@ -70,26 +70,26 @@ static void assert_refused(const struct pki *pki, const char *role, const char *
     assert_true(tt_str_eq(tt_buf_view(&before), tt_buf_view(&after)));
 }
 
-static void the_authority_is_not_written_over(void **state)
+static void ca_is_not_overwritten(void **state)
 {
-    assert_refused(*state, "user", "ca", "ca.key");
-    assert_refused(*state, "server", "ca", "ca.crt");
+    assert_not_overwritten(*state, "user", "ca", "ca.key");
+    assert_not_overwritten(*state, "server", "ca", "ca.crt");
     assert_int_equal(ISSUE(*state, "user", "alice"), TT_OK);
 }
 
-static void another_role_of_the_name_keeps_its_key(void **state)
+static void same_name_in_other_role_keeps_its_key(void **state)
 {
     assert_int_equal(ISSUE(*state, "server", "s1"), TT_OK);
-    assert_refused(*state, "user", "s1", "s1.key");
+    assert_not_overwritten(*state, "user", "s1", "s1.key");
 }
 
-static void a_key_without_a_certificate_stays(void **state)
+static void key_without_certificate_is_kept(void **state)
 {
     const struct pki *pki = *state;
     char path[2 * PATH_SIZE];
     (void)snprintf(path, sizeof path, "%s/lost.key", pki->dir);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("x"), 0600, NULL), TT_OK);
-    assert_refused(pki, "user", "lost", "lost.key");
+    assert_not_overwritten(pki, "user", "lost", "lost.key");
 }
 
 static void the_same_identity_gets_a_new_pair(void **state)
@@ -103,7 +103,7 @@ static void the_same_identity_gets_a_new_pair(void **state)
     assert_false(tt_str_eq(tt_buf_view(&first), tt_buf_view(&second)));
 }
 
-static void a_joining_machine_does_not_replace_an_authority(void **state)
+static void joining_does_not_replace_ca(void **state)
 {
     const struct pki *pki = *state;
     TT_AUTO_BUF struct tt_buf pem = {0};
@@ -118,7 +118,7 @@ static void a_joining_machine_does_not_replace_an_authority(void **state)
     assert_int_equal(ctl_pki_may_trust("/nonexistent", other, NULL), TT_OK);
 }
 
-static void validities_have_bounds(void **state)
+static void validity_periods_are_bounded(void **state)
 {
     assert_int_equal(ISSUE(*state, "user", "bob", "--hours", "0"), TT_EBADREQUEST);
     assert_int_equal(ISSUE(*state, "user", "bob", "--hours", "999999999"), TT_EBADREQUEST);
@@ -130,12 +130,12 @@ static void validities_have_bounds(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_authority_is_not_written_over, up, down),
-        cmocka_unit_test_setup_teardown(another_role_of_the_name_keeps_its_key, up, down),
-        cmocka_unit_test_setup_teardown(a_key_without_a_certificate_stays, up, down),
+        cmocka_unit_test_setup_teardown(ca_is_not_overwritten, up, down),
+        cmocka_unit_test_setup_teardown(same_name_in_other_role_keeps_its_key, up, down),
+        cmocka_unit_test_setup_teardown(key_without_certificate_is_kept, up, down),
         cmocka_unit_test_setup_teardown(the_same_identity_gets_a_new_pair, up, down),
-        cmocka_unit_test_setup_teardown(a_joining_machine_does_not_replace_an_authority, up, down),
-        cmocka_unit_test_setup_teardown(validities_have_bounds, up, down),
+        cmocka_unit_test_setup_teardown(joining_does_not_replace_ca, up, down),
+        cmocka_unit_test_setup_teardown(validity_periods_are_bounded, up, down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

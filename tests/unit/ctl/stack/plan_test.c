@@ -16,13 +16,13 @@ static void assert_golden(const char *name, int exit_code)
     tt_buf_fini(&text);
 }
 
-static void counts_come_first_and_what_is_lost_last(void **state)
+static void summary_comes_first_and_data_loss_last(void **state)
 {
     (void)state;
     assert_golden("plan_changes", CTL_IMPOSSIBLE); /* one of the changes is impossible */
 }
 
-static void nothing_to_do_is_said_in_a_line(void **state)
+static void empty_plan_is_one_line(void **state)
 {
     (void)state;
     assert_golden("plan_nothing", 0);
@@ -31,8 +31,8 @@ static void nothing_to_do_is_said_in_a_line(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(counts_come_first_and_what_is_lost_last),
-        cmocka_unit_test(nothing_to_do_is_said_in_a_line),
+        cmocka_unit_test(summary_comes_first_and_data_loss_last),
+        cmocka_unit_test(empty_plan_is_one_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

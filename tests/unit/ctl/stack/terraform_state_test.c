@@ -30,14 +30,14 @@ static yyjson_val *parse(struct tt_arena *arena, const char *text)
     return yyjson_doc_get_root(doc);
 }
 
-static void assert_text(struct tt_str text, const char *wanted)
+static void assert_text(struct tt_str text, const char *expected)
 {
     char *copy = tt_str_xdup(text);
-    assert_string_equal(copy, wanted);
+    assert_string_equal(copy, expected);
     tt_free(copy);
 }
 
-static void each_instance_has_an_address_and_a_label_of_its_own(void **state)
+static void each_instance_has_unique_address_and_label(void **state)
 {
     static const char text[] =
         "{\"version\": 4, \"outputs\": {\"a\": {}}, \"resources\": ["
@@ -59,13 +59,13 @@ static void each_instance_has_an_address_and_a_label_of_its_own(void **state)
     assert_text(found.resources[0].label, "web-1");
     assert_text(found.resources[0].alias, "west");
     assert_text(found.resources[1].address, "module.shop[\"x\"].aws_eip.web[1]");
-    assert_text(found.resources[1].whole, "module.shop[\"x\"].aws_eip.web");
+    assert_text(found.resources[1].base_address, "module.shop[\"x\"].aws_eip.web");
     assert_text(found.resources[1].label, "aws-eip-web-1"); /* the short label is already in use */
     assert_text(found.resources[1].alias, "");
     assert_text(found.resources[2].label, "web-b-c");
 }
 
-static void what_terraform_is_about_to_take_away_is_not_adopted(void **state)
+static void tainted_and_deposed_instances_are_not_adopted(void **state)
 {
     static const char text[] =
         "{\"version\": 4, \"resources\": [{\"mode\": \"managed\", \"type\": \"t\", \"name\": \"a\","
@@ -73,13 +73,13 @@ static void what_terraform_is_about_to_take_away_is_not_adopted(void **state)
         "  {\"attributes\": {}, \"deposed\": \"1234\"}, {\"attributes_flat\": {}}]}]}";
     struct ctl_tf_state found;
     assert_int_equal(ctl_tf_read(*state, parse(*state, text), &found, NULL), TT_OK);
-    assert_null(found.resources[0].unfit);
+    assert_null(found.resources[0].skip_reason);
     for (size_t i = 1; i < found.count; i++) {
-        assert_non_null(found.resources[i].unfit);
+        assert_non_null(found.resources[i].skip_reason);
     }
 }
 
-static void other_files_are_refused(void **state)
+static void unsupported_files_are_rejected(void **state)
 {
     static const char *const texts[] = {"{}", "[]", "{\"version\": 3}",
                                         "{\"version\": 4, \"encrypted_data\": \"x\"}"};
@@ -90,7 +90,7 @@ static void other_files_are_refused(void **state)
     }
 }
 
-static void arguments_are_what_may_be_set_and_is(void **state)
+static void arguments_are_settable_non_empty_attributes(void **state)
 {
     struct ctl_tf_resource resource = {
         .attributes = parse(*state, "{\"id\": \"i-1\", \"name\": \"a ${b}\", \"arn\": \"computed\","
@@ -114,12 +114,12 @@ static void arguments_are_what_may_be_set_and_is(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_instance_has_an_address_and_a_label_of_its_own, setup,
+        cmocka_unit_test_setup_teardown(each_instance_has_unique_address_and_label, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_terraform_is_about_to_take_away_is_not_adopted, setup,
+        cmocka_unit_test_setup_teardown(tainted_and_deposed_instances_are_not_adopted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(other_files_are_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(arguments_are_what_may_be_set_and_is, setup, teardown),
+        cmocka_unit_test_setup_teardown(unsupported_files_are_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(arguments_are_settable_non_empty_attributes, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,7 @@
 #include "lib/asl/asl.h"
 #include "tests/support/golden.h"
 
-static void faults_are_told_with_line_and_place(void **state)
+static void diagnostics_have_line_and_path(void **state)
 {
     static const char *const names[] = {"pass",    "task",     "choice", "wait", "fan",
                                         "machine", "repeated", "syntax", "good"};
@@ -19,24 +19,24 @@ static void faults_are_told_with_line_and_place(void **state)
         TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 64 << 20);
         TT_AUTO(tt_asl_machine) machine = NULL;
         TT_AUTO_BUF struct tt_buf definition;
-        TT_AUTO_BUF struct tt_buf told;
-        struct tt_asl_faults faults = {.arena = arena};
+        TT_AUTO_BUF struct tt_buf report;
+        struct tt_asl_diagnostics diagnostics = {.arena = arena};
         golden_read("definitions", names[i], ".json", &definition);
-        int r = tt_asl_machine_new(tt_buf_view(&definition), &faults, &machine, NULL);
-        assert_int_equal(r == TT_OK, faults.count == 0);
-        tt_buf_init(&told, 1 << 20);
-        tt_buf_c(&told, "");
-        for (size_t f = 0; f < faults.count; f++) {
-            const struct tt_asl_fault *fault = &faults.items[f];
-            tt_buf_printf(&told, "%zu %.*s: %.*s\n", fault->line, TT_STR_ARG(fault->place),
-                          TT_STR_ARG(fault->message));
+        int r = tt_asl_machine_new(tt_buf_view(&definition), &diagnostics, &machine, NULL);
+        assert_int_equal(r == TT_OK, diagnostics.count == 0);
+        tt_buf_init(&report, 1 << 20);
+        tt_buf_c(&report, "");
+        for (size_t f = 0; f < diagnostics.count; f++) {
+            const struct tt_asl_diagnostic *diagnostic = &diagnostics.items[f];
+            tt_buf_printf(&report, "%zu %.*s: %.*s\n", diagnostic->line, TT_STR_ARG(diagnostic->path),
+                          TT_STR_ARG(diagnostic->message));
         }
-        golden_assert("definitions", names[i], &told);
+        golden_assert("definitions", names[i], &report);
     }
 }
 
 /* Each definition is invalid now but was accepted when it was stored. */
-static void what_was_accepted_once_runs_on(void **state)
+static void stored_definitions_stay_valid(void **state)
 {
     static const char *const definitions[] = {
         "{\"Version\":\"0.9\",\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"Succeed\"}}}",
@@ -52,31 +52,31 @@ static void what_was_accepted_once_runs_on(void **state)
     for (size_t i = 0; i < sizeof definitions / sizeof definitions[0]; i++) {
         TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 64 << 20);
         TT_AUTO(tt_asl_machine) machine = NULL;
-        TT_AUTO(tt_asl_machine) kept = NULL;
+        TT_AUTO(tt_asl_machine) stored = NULL;
         struct tt_str text = tt_str_c(definitions[i]);
-        struct tt_asl_faults now = {.arena = arena}, then = {.arena = arena};
-        assert_int_equal(tt_asl_machine_new(text, &now, &machine, NULL), TT_EINVALID);
-        assert_int_equal(tt_asl_machine_kept(text, &then, &kept, NULL), TT_OK);
+        struct tt_asl_diagnostics new_diagnostics = {.arena = arena}, stored_diagnostics = {.arena = arena};
+        assert_int_equal(tt_asl_machine_new(text, &new_diagnostics, &machine, NULL), TT_EINVALID);
+        assert_int_equal(tt_asl_machine_load(text, &stored_diagnostics, &stored, NULL), TT_OK);
     }
 }
 
 /* A definition that no version could run is rejected even when it is already stored. */
-static void what_cannot_run_is_refused_in_any_case(void **state)
+static void unrunnable_stored_definition_is_rejected(void **state)
 {
     static const char text[] = "{\"StartAt\":\"A\",\"States\":{\"A\":{\"Type\":\"None\"}}}";
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 64 << 20);
     TT_AUTO(tt_asl_machine) machine = NULL;
-    struct tt_asl_faults faults = {.arena = arena};
+    struct tt_asl_diagnostics diagnostics = {.arena = arena};
     (void)state;
-    assert_int_equal(tt_asl_machine_kept(tt_str_c(text), &faults, &machine, NULL), TT_EINVALID);
+    assert_int_equal(tt_asl_machine_load(tt_str_c(text), &diagnostics, &machine, NULL), TT_EINVALID);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(faults_are_told_with_line_and_place),
-        cmocka_unit_test(what_was_accepted_once_runs_on),
-        cmocka_unit_test(what_cannot_run_is_refused_in_any_case),
+        cmocka_unit_test(diagnostics_have_line_and_path),
+        cmocka_unit_test(stored_definitions_stay_valid),
+        cmocka_unit_test(unrunnable_stored_definition_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

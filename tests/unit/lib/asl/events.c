@@ -24,7 +24,7 @@ static yyjson_mut_val *unfold(struct tt_arena *arena, yyjson_mut_val *val)
     yyjson_mut_doc *doc = NULL;
     bool may_be = text.len > 0 && (text.ptr[0] == '{' || text.ptr[0] == '[');
     if (may_be &&
-        tt_json_parse(arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL) == TT_OK) {
+        tt_json_parse(arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) == TT_OK) {
         return yyjson_mut_doc_get_root(doc);
     }
     return val;
@@ -39,11 +39,11 @@ static bool is_placeholder(yyjson_mut_val *val)
         "RandomNumberGenerated", "a_task_token", "snf_role_arn", "start-time", "entered-time"};
     struct tt_str text = tt_json_mut_str_of(val);
     ptrdiff_t open = tt_str_find(text, '<');
-    bool is_one = open >= 0 && tt_str_find(tt_str_skip(text, (size_t)open), '>') > 0;
+    bool matches = open >= 0 && tt_str_find(tt_str_skip(text, (size_t)open), '>') > 0;
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        is_one = is_one || tt_str_eq_c(text, words[i]);
+        matches = matches || tt_str_eq_c(text, words[i]);
     }
-    return is_one;
+    return matches;
 }
 
 bool events_same_value(struct tt_arena *arena, yyjson_mut_val *recorded, yyjson_mut_val *found)
@@ -108,14 +108,14 @@ static yyjson_mut_val *details_of(yyjson_mut_val *recorded, struct tt_str *ret_n
 }
 
 /* Reports whether a member describes the environment or the encoding instead of the execution. */
-static bool is_of_elsewhere(struct tt_str name)
+static bool is_environment_member(struct tt_str name)
 {
     static const char *const names[] = {"roleArn", "region", "workerName", "mapRunArn"};
-    bool is_one = tt_str_ends(name, TT_STR("Details"));
+    bool matches = tt_str_ends(name, TT_STR("Details"));
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        is_one = is_one || tt_str_eq_c(name, names[i]);
+        matches = matches || tt_str_eq_c(name, names[i]);
     }
-    return is_one;
+    return matches;
 }
 
 static yyjson_mut_val *as_text(struct tt_arena *arena, yyjson_mut_val *val)
@@ -126,7 +126,7 @@ static yyjson_mut_val *as_text(struct tt_arena *arena, yyjson_mut_val *val)
 
 /* Converts a member to the form that clients receive: payloads become JSON text, and so does each
  * assigned variable. */
-static yyjson_mut_val *as_told(struct tt_arena *arena, struct tt_str name, yyjson_mut_val *val)
+static yyjson_mut_val *as_client_form(struct tt_arena *arena, struct tt_str name, yyjson_mut_val *val)
 {
     static const char *const payloads[] = {"input", "output", "parameters"};
     size_t i, count;
@@ -149,7 +149,7 @@ static yyjson_mut_val *as_told(struct tt_arena *arena, struct tt_str name, yyjso
 }
 
 /* Reports whether `val` is a runtime error message, whose wording depends on the server. */
-static bool is_own_words(yyjson_mut_val *val)
+static bool is_runtime_message(yyjson_mut_val *val)
 {
     return tt_str_starts(tt_json_mut_str_of(val), TT_STR("An error occurred while executing"));
 }
@@ -164,8 +164,8 @@ static const char *details_differ(struct tt_arena *arena, yyjson_mut_val *record
     {
         struct tt_str name = tt_json_mut_str_of(key);
         yyjson_mut_val *value = tt_json_member(found, name);
-        yyjson_mut_val *other = as_told(arena, name, value);
-        if (!is_of_elsewhere(name) && !(is_own_words(item) && is_own_words(value)) &&
+        yyjson_mut_val *other = as_client_form(arena, name, value);
+        if (!is_environment_member(name) && !(is_runtime_message(item) && is_runtime_message(value)) &&
             !events_same_value(arena, item, other) && !events_same_value(arena, item, value)) {
             return tt_arena_printf(arena, "%.*s is %.*s, not %.*s", TT_STR_ARG(name),
                                    TT_STR_ARG(text_of(arena, other)),
@@ -175,8 +175,8 @@ static const char *details_differ(struct tt_arena *arena, yyjson_mut_val *record
     yyjson_mut_obj_foreach(found, i, count, key, item)
     {
         struct tt_str name = tt_json_mut_str_of(key);
-        bool is_payload = as_told(arena, name, item) != item; /* some payloads were not recorded */
-        if (!is_of_elsewhere(name) && !is_payload && tt_json_member(recorded, name) == NULL) {
+        bool is_payload = as_client_form(arena, name, item) != item; /* some payloads were not recorded */
+        if (!is_environment_member(name) && !is_payload && tt_json_member(recorded, name) == NULL) {
             return tt_arena_printf(arena, "%.*s is there", TT_STR_ARG(name));
         }
     }
@@ -204,7 +204,7 @@ static const char *event_differs(struct tt_arena *arena, yyjson_mut_val *recorde
     return details_differ(arena, details, found->details);
 }
 
-static const char *tell(const struct events *events, size_t index, const char *what)
+static const char *describe_difference(const struct events *events, size_t index, const char *what)
 {
     TT_AUTO_BUF struct tt_buf all;
     tt_buf_init(&all, 1 << 20);
@@ -217,14 +217,14 @@ static const char *tell(const struct events *events, size_t index, const char *w
 }
 
 /* Matches an unordered recorded event with any event that is not matched yet. */
-static const char *find_event(const struct events *events, yyjson_mut_val *recorded, bool *is_taken)
+static const char *find_event(const struct events *events, yyjson_mut_val *recorded, bool *is_matched)
 {
     const char *what = "it is missing";
     for (size_t i = 0; i < events->count; i++) {
         const char *difference =
-            is_taken[i] ? "" : event_differs(events->arena, recorded, &events->items[i], false);
-        if (!is_taken[i] && difference[0] == '\0') {
-            is_taken[i] = true;
+            is_matched[i] ? "" : event_differs(events->arena, recorded, &events->items[i], false);
+        if (!is_matched[i] && difference[0] == '\0') {
+            is_matched[i] = true;
             return "";
         }
         bool is_close = tt_str_eq_c(tt_json_mut_get_str(recorded, "type"), events->items[i].type);
@@ -248,24 +248,24 @@ const char *events_differ(const struct events *events, yyjson_mut_val *recorded)
 {
     size_t i, count;
     yyjson_mut_val *event;
-    bool *is_taken = tt_arena_alloc(events->arena, events->count + 1);
-    TT_ASSERT(is_taken != NULL);
-    memset(is_taken, 0, events->count + 1);
+    bool *is_matched = tt_arena_alloc(events->arena, events->count + 1);
+    TT_ASSERT(is_matched != NULL);
+    memset(is_matched, 0, events->count + 1);
     if (yyjson_mut_arr_size(recorded) != events->count) {
-        return tell(
+        return describe_difference(
             events, events->count,
             tt_arena_printf(events->arena, "%zu were recorded", yyjson_mut_arr_size(recorded)));
     }
     yyjson_mut_arr_foreach(recorded, i, count, event)
     {
-        bool has_place = tt_json_mut_get_i64(event, "id", 0) > 0;
-        const char *what = has_place ? event_differs(events->arena, event, &events->items[i],
+        bool is_ordered = tt_json_mut_get_i64(event, "id", 0) > 0;
+        const char *what = is_ordered ? event_differs(events->arena, event, &events->items[i],
                                                      has_previous(recorded, i))
-                                     : find_event(events, event, is_taken);
+                                     : find_event(events, event, is_matched);
         if (what[0] != '\0') {
-            return tell(events, i, what);
+            return describe_difference(events, i, what);
         }
-        is_taken[i] = is_taken[i] || has_place;
+        is_matched[i] = is_matched[i] || is_ordered;
     }
     return "";
 }
@@ -277,8 +277,8 @@ const char *events_differ_in_type(const struct events *events, yyjson_mut_val *t
     yyjson_mut_arr_foreach(types, i, count, type)
     {
         if (i >= events->count || !tt_str_eq_c(tt_json_mut_str_of(type), events->items[i].type)) {
-            return tell(events, i, "it has another type");
+            return describe_difference(events, i, "it has another type");
         }
     }
-    return events->count == count ? "" : tell(events, count, "it is one too many");
+    return events->count == count ? "" : describe_difference(events, count, "it is one too many");
 }

@@ -88,16 +88,16 @@ static void write_states(struct tt_rng *rng, struct tt_buf *out, const char *pre
 
 /* ---- running them ---- */
 
-struct end {
+struct run_result {
     enum tt_asl_status status;
     char output[4096]; /* truncated to fit */
     uint64_t entered;  /* states entered */
 };
 
-static void count_states(const struct tt_asl_outcome *now, struct end *end)
+static void count_states(const struct tt_asl_outcome *now, struct run_result *result)
 {
     for (size_t i = 0; i < now->event_count; i++) {
-        end->entered += tt_str_ends(tt_str_c(now->events[i].type), TT_STR("StateEntered"));
+        result->entered += tt_str_ends(tt_str_c(now->events[i].type), TT_STR("StateEntered"));
     }
 }
 
@@ -111,32 +111,32 @@ static struct tt_asl_signal next_signal(struct tt_asl_run *run, const struct tt_
         return (struct tt_asl_signal){
             .kind = TT_ASL_TASK_SUCCEEDED, .task = task, .output = TT_STR("{\"done\":true}")};
     }
-    run->moment.now_ms = now->wake_ms > run->moment.now_ms ? now->wake_ms : run->moment.now_ms;
+    run->env.now_ms = now->wake_ms > run->env.now_ms ? now->wake_ms : run->env.now_ms;
     return (struct tt_asl_signal){.kind = TT_ASL_TIME};
 }
 
 /* Tasks complete one at a time, in order. At most TASKS_MAX are tracked. */
 enum { TASKS_MAX = 1000 };
 
-static struct end run_to_end(const struct tt_asl_machine *machine, size_t transitions_max)
+static struct run_result run_to_end(const struct tt_asl_machine *machine, size_t transitions_max)
 {
     struct tt_asl_limits limits = tt_asl_limits_default;
     struct tt_arena *arena = tt_arena_new(1 << 16, 256 << 20);
     struct tt_asl_run run = {.machine = machine,
-                             .begin = {.id = TT_STR("x"), .input = TT_STR("{\"n\":1,\"l\":[1,2]}")},
+                             .info = {.id = TT_STR("x"), .input = TT_STR("{\"n\":1,\"l\":[1,2]}")},
                              .limits = &limits,
                              .arena = arena,
-                             .moment = {.now_ms = 1000, .seed = 1}};
+                             .env = {.now_ms = 1000, .seed = 1}};
     uint64_t tasks[TASKS_MAX], open = 0;
     size_t count = 0, done = 0;
     struct tt_asl_outcome now;
-    struct end end = {.entered = 0};
+    struct run_result result = {.entered = 0};
     limits.transitions_max = transitions_max;
-    limits.told_size_max = transitions_max; /* with 1, every event also ends the step */
+    limits.events_size_max = transitions_max; /* with 1, every event also ends the step */
     int r = tt_asl_start(&run, &now, NULL);
     for (int steps = 0; r == TT_OK; steps++) {
         assert_true(steps < STEPS_MAX);
-        count_states(&now, &end);
+        count_states(&now, &result);
         for (size_t i = 0; i < now.task_count && count < TASKS_MAX; i++) {
             tasks[count++] = now.tasks[i].number;
         }
@@ -148,46 +148,46 @@ static struct end run_to_end(const struct tt_asl_machine *machine, size_t transi
         r = tt_asl_step(&run, now.state, &signal, &now, NULL);
     }
     assert_int_equal(r, TT_OK);
-    end.status = now.status;
+    result.status = now.status;
     if (now.output != NULL) {
         TT_AUTO_BUF struct tt_buf text;
         tt_buf_init(&text, 8 << 20);
         tt_json_mut_write(&text, now.output);
-        (void)snprintf(end.output, sizeof end.output, "%.*s", TT_STR_ARG(tt_buf_view(&text)));
+        (void)snprintf(result.output, sizeof result.output, "%.*s", TT_STR_ARG(tt_buf_view(&text)));
     }
     tt_arena_free(arena);
-    return end;
+    return result;
 }
 
 static void cutting_any_run_into_steps_changes_nothing(void **state)
 {
     struct tt_rng rng;
     TT_AUTO_BUF struct tt_buf text;
-    int good = 0;
+    int succeeded = 0;
     (void)state;
     tt_buf_init(&text, TEXT_SIZE_MAX);
     tt_rng_seed(&rng, test_seed("cutting_any_run_into_steps_changes_nothing"));
     for (int round = 0; round < ROUNDS; round++) {
         struct tt_arena *arena = tt_arena_new(1 << 16, 64 << 20);
-        struct tt_asl_faults faults = {.arena = arena};
+        struct tt_asl_diagnostics diagnostics = {.arena = arena};
         struct tt_asl_machine *machine = NULL;
         tt_buf_reset(&text);
         write_states(&rng, &text, "s", 2);
-        if (tt_asl_machine_new(tt_buf_view(&text), &faults, &machine, NULL) != TT_OK) {
-            fail_msg("%.*s: %.*s", TT_STR_ARG(faults.items[0].place),
-                     TT_STR_ARG(faults.items[0].message));
+        if (tt_asl_machine_new(tt_buf_view(&text), &diagnostics, &machine, NULL) != TT_OK) {
+            fail_msg("%.*s: %.*s", TT_STR_ARG(diagnostics.items[0].path),
+                     TT_STR_ARG(diagnostics.items[0].message));
         }
-        struct end whole = run_to_end(machine, 100000), cut = run_to_end(machine, 1);
-        if (whole.status != cut.status || whole.entered != cut.entered ||
-            strcmp(whole.output, cut.output) != 0) {
+        struct run_result whole = run_to_end(machine, 100000), split = run_to_end(machine, 1);
+        if (whole.status != split.status || whole.entered != split.entered ||
+            strcmp(whole.output, split.output) != 0) {
             fail_msg("%.*s: %s after %d states, cut: %s after %d", TT_STR_ARG(tt_buf_view(&text)),
-                     whole.output, (int)whole.entered, cut.output, (int)cut.entered);
+                     whole.output, (int)whole.entered, split.output, (int)split.entered);
         }
-        good += whole.status == TT_ASL_SUCCEEDED;
+        succeeded += whole.status == TT_ASL_SUCCEEDED;
         tt_asl_machine_free(machine);
         tt_arena_free(arena);
     }
-    assert_in_range(good, ROUNDS / 2, ROUNDS); /* otherwise the test would be weak */
+    assert_in_range(succeeded, ROUNDS / 2, ROUNDS); /* otherwise the test would be weak */
 }
 
 int main(void)

@@ -34,7 +34,7 @@ static const struct {
     const char *name; /* substring of the case name */
     const char *why;
     bool has_types;
-} odd_histories[] = {
+} partial_histories[] = {
     {"test_lambda_invoke_with_retry_extended_input", "of a time without RedriveCount", true},
     {"test_service_lambda_map_timeout", "which of the tasks was late first was chance", true},
     {"test_partial_log_levels", "the events are those of a log that leaves some out", false},
@@ -73,7 +73,7 @@ static bool is_exception(yyjson_mut_val *the_case)
 
 /* Reports whether a case is disputed or needs an unsupported feature: JSONata, or items in S3
  * files. */
-static bool is_out_of_reach(yyjson_mut_val *the_case)
+static bool is_unsupported_case(yyjson_mut_val *the_case)
 {
     yyjson_mut_val *needs = tt_json_member(the_case, TT_STR("needs"));
     return case_has(needs, "jsonata") || case_has(needs, "item-reader") ||
@@ -87,15 +87,15 @@ static void add_history(struct histories *histories, struct tt_arena *arena, yyj
 {
     struct tt_arena *unused;
     struct tt_str name = tt_json_mut_get_str(one, "name");
-    bool is_odd = tt_json_member(one, TT_STR("expected_event_types")) == NULL;
-    for (size_t i = 0; i < sizeof odd_histories / sizeof odd_histories[0]; i++) {
-        bool is_this = tt_str_find_str(name, tt_str_c(odd_histories[i].name)) >= 0;
-        is_odd = is_odd || is_this;
-        if (is_this && !odd_histories[i].has_types) {
+    bool is_partial = tt_json_member(one, TT_STR("expected_event_types")) == NULL;
+    for (size_t i = 0; i < sizeof partial_histories / sizeof partial_histories[0]; i++) {
+        bool is_this = tt_str_find_str(name, tt_str_c(partial_histories[i].name)) >= 0;
+        is_partial = is_partial || is_this;
+        if (is_this && !partial_histories[i].has_types) {
             (void)yyjson_mut_obj_remove_key(one, "expected_event_types");
         }
     }
-    if (is_odd) {
+    if (is_partial) {
         return;
     }
     while (!tt_str_eq(tt_json_mut_get_str(histories->now, "name"), name)) {
@@ -107,7 +107,7 @@ static void add_history(struct histories *histories, struct tt_arena *arena, yyj
     assert_true(tt_json_put(doc, one, TT_STR("history"), tt_json_copy(doc, events)));
 }
 
-static void run_all(const char *file, size_t least)
+static void run_all(const char *file, size_t min_passed)
 {
     struct cases *cases = open_cases(file);
     struct histories histories = {.cases = open_cases("histories.jsonl")};
@@ -117,33 +117,33 @@ static void run_all(const char *file, size_t least)
         skip();
     }
     for (yyjson_mut_val *one; (one = cases_next(cases, &arena)) != NULL;) {
-        if (is_out_of_reach(one) || is_exception(one)) {
+        if (is_unsupported_case(one) || is_exception(one)) {
             out++;
             continue;
         }
         add_history(&histories, arena, one);
-        struct tt_str trouble = case_run(arena, one);
-        good += trouble.len == 0;
-        bad += trouble.len > 0;
-        if (trouble.len > 0) {
+        struct tt_str failure = case_run(arena, one);
+        good += failure.len == 0;
+        bad += failure.len > 0;
+        if (failure.len > 0) {
             print_error("%.*s\n  %.*s\n", TT_STR_ARG(tt_json_mut_get_str(one, "name")),
-                        TT_STR_ARG(tt_str_head(trouble, 1000)));
+                        TT_STR_ARG(tt_str_head(failure, 1000)));
         }
     }
     cases_close(cases);
     cases_close(histories.cases);
     print_message("%s: %zu as recorded, %zu different, %zu left out\n", file, good, bad, out);
     assert_int_equal(bad, 0);
-    assert_true(good >= least);
+    assert_true(good >= min_passed);
 }
 
-static void recorded_executions_come_out_the_same(void **state)
+static void recorded_executions_match(void **state)
 {
     (void)state;
     run_all("corpus.jsonl", 600);
 }
 
-static void recorded_executions_with_tasks_come_out_the_same(void **state)
+static void recorded_executions_with_tasks_match(void **state)
 {
     (void)state;
     run_all("corpus_services.jsonl", 80);
@@ -160,20 +160,20 @@ static void check_all(const char *file, bool is_valid)
         skip();
     }
     for (yyjson_mut_val *one; (one = cases_next(cases, &arena)) != NULL;) {
-        struct tt_asl_faults faults = {.arena = arena};
+        struct tt_asl_diagnostics diagnostics = {.arena = arena};
         TT_AUTO(tt_asl_machine) machine = NULL;
         struct tt_str text = tt_json_mut_get_str(one, "definition_text");
-        size_t own = 0;
+        size_t unsupported = 0;
         if (is_exception(one) || tt_str_find_str(text, TT_STR("JSONata")) >= 0) {
             continue;
         }
-        int r = tt_asl_machine_new(text, &faults, &machine, NULL);
-        assert_int_equal(r == TT_OK, faults.count == 0);
-        for (size_t i = 0; i < faults.count; i++) {
-            own += faults.items[i].is_unsupported;
-            assert_true(faults.items[i].line > 0);
+        int r = tt_asl_machine_new(text, &diagnostics, &machine, NULL);
+        assert_int_equal(r == TT_OK, diagnostics.count == 0);
+        for (size_t i = 0; i < diagnostics.count; i++) {
+            unsupported += diagnostics.items[i].is_unsupported;
+            assert_true(diagnostics.items[i].line > 0);
         }
-        if ((faults.count == own) != is_valid) {
+        if ((diagnostics.count == unsupported) != is_valid) {
             bad++;
             print_error("%.*s\n", TT_STR_ARG(tt_json_mut_get_str(one, "name")));
         }
@@ -182,13 +182,13 @@ static void check_all(const char *file, bool is_valid)
     assert_int_equal(bad, 0);
 }
 
-static void good_definitions_are_taken(void **state)
+static void valid_definitions_are_accepted(void **state)
 {
     (void)state;
     check_all("valid.jsonl", true);
 }
 
-static void bad_definitions_are_refused(void **state)
+static void invalid_definitions_are_rejected(void **state)
 {
     (void)state;
     check_all("invalid.jsonl", false);
@@ -197,10 +197,10 @@ static void bad_definitions_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(recorded_executions_come_out_the_same),
-        cmocka_unit_test(recorded_executions_with_tasks_come_out_the_same),
-        cmocka_unit_test(good_definitions_are_taken),
-        cmocka_unit_test(bad_definitions_are_refused),
+        cmocka_unit_test(recorded_executions_match),
+        cmocka_unit_test(recorded_executions_with_tasks_match),
+        cmocka_unit_test(valid_definitions_are_accepted),
+        cmocka_unit_test(invalid_definitions_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -31,7 +31,7 @@ static int setup(void **state)
     yyjson_mut_doc *doc = NULL;
     f.arena = tt_arena_new(64 << 10, MEMORY);
     assert_int_equal(
-        tt_json_parse(f.arena, TT_STR(OBJECT), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), TT_OK);
+        tt_json_parse(f.arena, TT_STR(OBJECT), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), TT_OK);
     f.values[0] = tt_cel_json(yyjson_mut_doc_get_root(doc));
     f.values[1] = (struct tt_cel_value){.type = TT_CEL_FAILED, .text = TT_STR("it is broken")};
     *state = &f;
@@ -55,7 +55,7 @@ static int eval(struct fixture *f, const char *text, struct tt_cel_value *ret)
     return r ? r : tt_cel_eval(cel, &run, ret, &f->err);
 }
 
-static void what_is_true(void **state)
+static void expressions_evaluate_to_true(void **state)
 {
     static const char *const texts[] = {
         "object.metadata.name != 'skip-me'",
@@ -117,7 +117,7 @@ static void what_is_true(void **state)
     }
 }
 
-static void refusals(struct fixture *f, const char *const (*cases)[2], size_t count)
+static void assert_all_fail(struct fixture *f, const char *const (*cases)[2], size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         struct tt_cel_value value = {.type = TT_CEL_NULL};
@@ -128,7 +128,7 @@ static void refusals(struct fixture *f, const char *const (*cases)[2], size_t co
     }
 }
 
-static void what_is_no_expression_is_refused(void **state)
+static void invalid_expressions_are_rejected(void **state)
 {
     static const char *const cases[][2] = {
         {"... [] bad expression", "<input>:1:1: Syntax error: unexpected input"},
@@ -146,10 +146,10 @@ static void what_is_no_expression_is_refused(void **state)
         {"12ab", "invalid number"},
         {"object # b", "token recognition error"},
     };
-    refusals(*state, cases, sizeof cases / sizeof cases[0]);
+    assert_all_fail(*state, cases, sizeof cases / sizeof cases[0]);
 }
 
-static void what_cannot_be_worked_out_fails(void **state)
+static void evaluation_errors_are_reported(void **state)
 {
     static const char *const cases[][2] = {
         {"object.spec.nothing > 1", "no such key: nothing"},
@@ -164,12 +164,12 @@ static void what_cannot_be_worked_out_fails(void **state)
         {"optional.none().value()", "dereference"},
         {"(-object.spec.replicas).startsWith('a')", "no such overload"},
     };
-    refusals(*state, cases, sizeof cases / sizeof cases[0]);
+    assert_all_fail(*state, cases, sizeof cases / sizeof cases[0]);
 }
 
 #define NINE "[1,2,3,4,5,6,7,8,9]"
 
-static void nothing_takes_longer_than_allowed(void **state)
+static void cost_and_recursion_are_limited(void **state)
 {
     static const char *const cases[][2] = {
         {NINE ".all(a, " NINE ".all(b, " NINE ".all(c, " NINE ".all(d, a + b + c + d > 0))))",
@@ -181,14 +181,14 @@ static void nothing_takes_longer_than_allowed(void **state)
     struct fixture *f = *state;
     char deep[1024];
     struct tt_cel_value value;
-    refusals(f, cases, sizeof cases / sizeof cases[0]);
+    assert_all_fail(f, cases, sizeof cases / sizeof cases[0]);
     memset(deep, '(', sizeof deep - 1);
     deep[sizeof deep - 1] = '\0';
     assert_int_equal(eval(f, deep, &value), TT_EINVALID);
     assert_non_null(strstr(tt_err_cause(&f->err), "recursion limit"));
 }
 
-static void the_type_of_a_value_may_be_known(void **state)
+static void result_type_is_inferred(void **state)
 {
     static const struct {
         const char *text;
@@ -210,7 +210,7 @@ static void the_type_of_a_value_may_be_known(void **state)
 }
 
 /* Functions that Kubernetes has but tutti lacks are distinguished from unknown functions. */
-static void a_function_may_be_elsewhere(void **state)
+static void unsupported_and_unknown_functions_differ(void **state)
 {
     struct fixture *f = *state;
     static const struct {
@@ -251,7 +251,7 @@ static bool write_path(void *ctx, const struct tt_str *names_of_path, size_t cou
     return true;
 }
 
-static void the_fields_that_it_names_are_known(void **state)
+static void referenced_fields_are_listed(void **state)
 {
     struct fixture *f = *state;
     struct tt_cel *cel = NULL;
@@ -270,13 +270,13 @@ static void the_fields_that_it_names_are_known(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_true),
-        cmocka_unit_test(what_is_no_expression_is_refused),
-        cmocka_unit_test(what_cannot_be_worked_out_fails),
-        cmocka_unit_test(nothing_takes_longer_than_allowed),
-        cmocka_unit_test(a_function_may_be_elsewhere),
-        cmocka_unit_test(the_fields_that_it_names_are_known),
-        cmocka_unit_test(the_type_of_a_value_may_be_known),
+        cmocka_unit_test(expressions_evaluate_to_true),
+        cmocka_unit_test(invalid_expressions_are_rejected),
+        cmocka_unit_test(evaluation_errors_are_reported),
+        cmocka_unit_test(cost_and_recursion_are_limited),
+        cmocka_unit_test(unsupported_and_unknown_functions_differ),
+        cmocka_unit_test(referenced_fields_are_listed),
+        cmocka_unit_test(result_type_is_inferred),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

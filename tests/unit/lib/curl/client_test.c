@@ -8,7 +8,7 @@
 #include "lib/tls/address.h"
 #include "tests/unit/lib/tls/fixture.h"
 
-enum { CALLS_MAX = 3, TEXT_SIZE = 4096, SOON_MS = 300, ROOM = 1 << 20 };
+enum { CALLS_MAX = 3, TEXT_SIZE = 4096, SOON_MS = 300, BUFFER_MAX = 1 << 20 };
 
 struct world {
     struct fixture tls;
@@ -50,7 +50,7 @@ static void start_server(struct world *world)
 
 static int setup(void **state)
 {
-    const struct tt_web_limits limits = {.calls_max = CALLS_MAX, .answers_size_max = ROOM};
+    const struct tt_web_limits limits = {.calls_max = CALLS_MAX, .responses_size_max = BUFFER_MAX};
     struct world *world = TT_NEW(struct world);
     char path[FIXTURE_PATH_SIZE];
     (void)signal(SIGPIPE, SIG_IGN); /* the loop runs on this thread */
@@ -75,7 +75,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void done(void *ctx, const struct tt_web_end *end)
+static void done(void *ctx, const struct tt_web_result *end)
 {
     struct world *world = ctx;
     assert_false(world->is_done);
@@ -117,14 +117,14 @@ static int call(struct world *world, struct tt_web_request request, const char *
     return world->code;
 }
 
-static bool says(const struct world *world, const char *text)
+static bool body_contains(const struct world *world, const char *text)
 {
     return strstr(world->body, text) != NULL;
 }
 
 #define GET(...) ((struct tt_web_request){.method = TT_STR("GET"), __VA_ARGS__})
 
-static void a_request_arrives_whole_and_its_answer_too(void **state)
+static void request_and_response_arrive_intact(void **state)
 {
     struct world *world = *state;
     const struct tt_web_header headers[] = {{TT_STR("X-One"), TT_STR("a b")},
@@ -134,27 +134,27 @@ static void a_request_arrives_whole_and_its_answer_too(void **state)
         .headers = headers, .header_count = 3, .body = TT_STR("hello"), .token = TT_STR("token-1")};
     assert_int_equal(call(world, request, "/echo"), TT_OK);
     assert_int_equal(world->status, 200);
-    assert_true(says(world, "\"method\": \"POST\""));
-    assert_true(says(world, "\"x-one\": \"a b\""));
-    assert_true(says(world, "\"x-empty\": \"\""));
-    assert_true(says(world, "\"content-type\": \"text/plain\""));
-    assert_true(says(world, "\"idempotency-key\": \"token-1\""));
-    assert_true(says(world, "\"body\": \"hello\""));
+    assert_true(body_contains(world, "\"method\": \"POST\""));
+    assert_true(body_contains(world, "\"x-one\": \"a b\""));
+    assert_true(body_contains(world, "\"x-empty\": \"\""));
+    assert_true(body_contains(world, "\"content-type\": \"text/plain\""));
+    assert_true(body_contains(world, "\"idempotency-key\": \"token-1\""));
+    assert_true(body_contains(world, "\"body\": \"hello\""));
     assert_int_equal(call(world, (struct tt_web_request){.method = TT_STR("DELETE")}, "/echo"), 0);
-    assert_true(says(world, "\"method\": \"DELETE\""));
+    assert_true(body_contains(world, "\"method\": \"DELETE\""));
     assert_int_equal(call(world, (struct tt_web_request){.method = TT_STR("HEAD")}, "/echo"), 0);
     assert_int_equal(world->status, 200);
 }
 
-static void a_refusal_is_an_answer(void **state)
+static void http_error_is_a_response(void **state)
 {
     struct world *world = *state;
     assert_int_equal(call(world, (struct tt_web_request){.timeout_ms = 0}, "/refuse"), TT_OK);
     assert_int_equal(world->status, 403);
-    assert_true(says(world, "no"));
+    assert_true(body_contains(world, "no"));
 }
 
-static void credentials_arrive_in_their_form(void **state)
+static void credentials_are_sent_for_each_scheme(void **state)
 {
     struct world *world = *state;
     struct tt_web_request bearer = GET(.auth = TT_WEB_AUTH_BEARER, .secret = TT_STR("abc"));
@@ -167,9 +167,9 @@ static void credentials_arrive_in_their_form(void **state)
                                        .token = TT_STR("t"),
                                        .body = TT_STR("Action=Run")};
     assert_int_equal(call(world, bearer, "/echo"), TT_OK);
-    assert_true(says(world, "\"authorization\": \"Bearer abc\""));
+    assert_true(body_contains(world, "\"authorization\": \"Bearer abc\""));
     assert_int_equal(call(world, basic, "/echo"), TT_OK);
-    assert_true(says(world, "\"authorization\": \"Basic YWxpY2U6YTpi\""));
+    assert_true(body_contains(world, "\"authorization\": \"Basic YWxpY2U6YTpi\""));
     assert_int_equal(call(world, signature, "/signed?a=b"), TT_OK);
     assert_int_equal(world->status, 200);
     signature.secret = TT_STR("another");
@@ -177,7 +177,7 @@ static void credentials_arrive_in_their_form(void **state)
     assert_int_equal(world->status, 401);
 }
 
-static void a_client_certificate_is_shown(void **state)
+static void client_certificate_is_presented(void **state)
 {
     struct world *world = *state;
     char path[FIXTURE_PATH_SIZE];
@@ -188,15 +188,15 @@ static void a_client_certificate_is_shown(void **state)
     assert_int_equal(tt_file_read(fixture_path(&world->tls, "user.key", path), 1 << 16, &key, NULL),
                      0);
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
-    assert_true(says(world, "\"has_certificate\": false"));
+    assert_true(body_contains(world, "\"has_certificate\": false"));
     struct tt_web_request request =
         GET(.cert_pem = tt_buf_view(&cert), .key_pem = tt_buf_view(&key));
     assert_int_equal(call(world, request, "/echo"), TT_OK);
-    assert_true(says(world, "\"has_certificate\": true"));
+    assert_true(body_contains(world, "\"has_certificate\": true"));
 }
 
 /* The error code distinguishes an unknown outcome from a request that had no effect. */
-static void what_may_have_happened_is_told_from_what_has_not(void **state)
+static void unknown_outcome_differs_from_no_effect(void **state)
 {
     struct world *world = *state;
     struct tt_web_request late = {.timeout_ms = SOON_MS};
@@ -205,28 +205,28 @@ static void what_may_have_happened_is_told_from_what_has_not(void **state)
     }
     assert_int_equal(world->code, TT_ETIMEOUT);
     assert_int_equal(call(world, GET(.timeout_ms = SOON_MS), "/hang"), TT_EUNAVAILABLE);
-    struct tt_web_request nobody = {.url = TT_STR("https://127.0.0.1:1/")};
-    assert_int_equal(call(world, nobody, ""), TT_EUNAVAILABLE);
+    struct tt_web_request unreachable = {.url = TT_STR("https://127.0.0.1:1/")};
+    assert_int_equal(call(world, unreachable, ""), TT_EUNAVAILABLE);
     assert_true(strstr(world->message, "127.0.0.1 port 1") != NULL);
     assert_int_equal(call(world, (struct tt_web_request){.timeout_ms = 0}, "/nonsense"),
                      TT_ETIMEOUT);
 }
 
-static void an_answer_that_was_lost_is_asked_for_with_the_same_token(void **state)
+static void lost_response_is_retried_with_same_token(void **state)
 {
     struct world *world = *state;
     struct tt_web_request request = {.token = TT_STR("once")};
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK); /* opens a keep-alive connection */
     assert_int_equal(call(world, request, "/lost"), TT_ETIMEOUT);
     assert_int_equal(call(world, request, "/lost"), TT_OK);
-    assert_true(says(world, "\"times\": 2")); /* libcurl did not retry on its own */
+    assert_true(body_contains(world, "\"times\": 2")); /* libcurl did not retry on its own */
 }
 
-static void answers_have_a_largest_size(void **state)
+static void response_size_is_limited(void **state)
 {
     struct world *world = *state;
-    assert_int_equal(call(world, GET(.answer_size_max = 1 << 20), "/big"), TT_OK);
-    assert_int_equal(call(world, GET(.answer_size_max = (1 << 20) - 1), "/big"), TT_ETOOLARGE);
+    assert_int_equal(call(world, GET(.response_size_max = 1 << 20), "/big"), TT_OK);
+    assert_int_equal(call(world, GET(.response_size_max = (1 << 20) - 1), "/big"), TT_ETOOLARGE);
     assert_int_equal(call(world, (struct tt_web_request){.timeout_ms = 0}, "/big"), TT_ETIMEOUT);
     assert_string_equal(world->message, "the answer is larger than allowed");
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/headers"), TT_ETOOLARGE);
@@ -235,7 +235,7 @@ static void answers_have_a_largest_size(void **state)
 static void redirects_are_followed_on_request_and_on_the_same_host_only(void **state)
 {
     struct world *world = *state;
-    char elsewhere[64];
+    char other_host[64];
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/to?/echo"), TT_OK);
     assert_int_equal(world->status, 302);
     assert_string_equal(world->location, "/echo");
@@ -243,15 +243,15 @@ static void redirects_are_followed_on_request_and_on_the_same_host_only(void **s
     assert_int_equal(world->status, 200);
     assert_int_equal(call(world, GET(.redirects_max = 2), "/to?/to?/to?/echo"), TT_OK);
     assert_int_equal(world->status, 302);
-    (void)snprintf(elsewhere, sizeof elsewhere, "/to?https://localhost:%u/echo", world->port);
-    assert_int_equal(call(world, GET(.redirects_max = 2), elsewhere), TT_OK);
+    (void)snprintf(other_host, sizeof other_host, "/to?https://localhost:%u/echo", world->port);
+    assert_int_equal(call(world, GET(.redirects_max = 2), other_host), TT_OK);
     assert_int_equal(world->status, 302);
     struct tt_web_request write = {.redirects_max = 2};
     assert_int_equal(call(world, write, "/to?/echo"), TT_OK);
     assert_int_equal(world->status, 302);
 }
 
-static void only_trusted_servers_are_talked_to(void **state)
+static void untrusted_servers_are_rejected(void **state)
 {
     struct world *world = *state;
     struct tt_web_request request = {.ca_pem = TT_STR_NONE};
@@ -271,7 +271,7 @@ static void only_trusted_servers_are_talked_to(void **state)
     assert_int_equal(call(world, request, ""), TT_EUNAVAILABLE);
 }
 
-static void plain_http_is_for_those_who_ask_for_it(void **state)
+static void plain_http_requires_opt_in(void **state)
 {
     struct world *world = *state;
     char url[64];
@@ -284,7 +284,7 @@ static void plain_http_is_for_those_who_ask_for_it(void **state)
     assert_int_equal(unsetenv("http_proxy"), 0);
 }
 
-static void what_a_machine_tells_itself_is_never_asked(void **state)
+static void metadata_addresses_are_blocked(void **state)
 {
     struct world *world = *state;
     static const char *const urls[] = {
@@ -302,7 +302,7 @@ static void what_a_machine_tells_itself_is_never_asked(void **state)
     assert_false(tt_address_is_metadata((const struct sockaddr *)&other));
 }
 
-static void requests_that_cannot_be_are_refused_at_once(void **state)
+static void invalid_requests_are_rejected_immediately(void **state)
 {
     struct world *world = *state;
     const struct tt_web_header split = {TT_STR("X-One"), TT_STR("a\r\nX-Two: b")};
@@ -323,7 +323,7 @@ static void requests_that_cannot_be_are_refused_at_once(void **state)
     assert_int_equal(call(world, named, ""), TT_EINVALID);
 }
 
-static void a_cancelled_request_ends_once_and_others_go_on(void **state)
+static void cancel_completes_once_and_client_stays_usable(void **state)
 {
     struct world *world = *state;
     struct tt_web_request request = {.timeout_ms = 0};
@@ -336,7 +336,7 @@ static void a_cancelled_request_ends_once_and_others_go_on(void **state)
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
 }
 
-static void there_are_only_so_many_at_a_time(void **state)
+static void concurrent_calls_are_limited(void **state)
 {
     struct world *world = *state;
     struct tt_web_call *calls[CALLS_MAX];
@@ -355,15 +355,15 @@ static void there_are_only_so_many_at_a_time(void **state)
 }
 
 struct order {
-    char answers[8]; /* first byte of each response, in arrival order */
+    char first_bytes[8]; /* first byte of each response, in arrival order */
     size_t count;
 };
 
-static void note(void *ctx, const struct tt_web_end *end)
+static void record_order(void *ctx, const struct tt_web_result *end)
 {
     struct order *order = ctx;
     assert_int_equal(end->code, TT_OK);
-    order->answers[order->count++] = end->body.len > 0 ? end->body.ptr[0] : '-';
+    order->first_bytes[order->count++] = end->body.len > 0 ? end->body.ptr[0] : '-';
 }
 
 static bool has_three(void *ctx)
@@ -371,58 +371,58 @@ static bool has_three(void *ctx)
     return ((struct order *)ctx)->count == 3;
 }
 
-static void start_noted(struct world *world, struct order *order, const char *path)
+static void start_recorded(struct world *world, struct order *order, const char *path)
 {
     char url[64];
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", world->plain_port, path);
     struct tt_web_request request = {.method = TT_STR("GET"),
                                      .url = tt_str_c(url),
                                      .allows_plain = true,
-                                     .answer_size_max = ROOM,
+                                     .response_size_max = BUFFER_MAX,
                                      .timeout_ms = FIXTURE_TURN_MS_MAX,
-                                     .done = note,
+                                     .done = record_order,
                                      .ctx = order};
     assert_int_equal(tt_web_start(world->client, &request, &world->call, NULL), 0);
 }
 
 static bool has_begun(void *ctx)
 {
-    return tt_web_answers_size(((struct world *)ctx)->client) > 0;
+    return tt_web_responses_size(((struct world *)ctx)->client) > 0;
 }
 
 /* The first response is half received and has reserved the whole buffer budget. The last has no
  * body and needs no buffer. */
-static void an_answer_waits_until_there_is_room_for_it(void **state)
+static void response_waits_for_buffer_space(void **state)
 {
     struct world *world = *state;
     struct order order = {.count = 0};
-    start_noted(world, &order, "/half");
+    start_recorded(world, &order, "/half");
     assert_true(fixture_turn_until(&world->tls, has_begun, world));
-    start_noted(world, &order, "/big");
-    start_noted(world, &order, "/release");
+    start_recorded(world, &order, "/big");
+    start_recorded(world, &order, "/release");
     assert_true(fixture_turn_until(&world->tls, has_three, &order));
-    assert_true(strchr(order.answers, '1') < strchr(order.answers, 'x'));
-    assert_int_equal(tt_web_answers_size(world->client), 0);
+    assert_true(strchr(order.first_bytes, '1') < strchr(order.first_bytes, 'x'));
+    assert_int_equal(tt_web_responses_size(world->client), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_arrives_whole_and_its_answer_too),
-        cmocka_unit_test(a_refusal_is_an_answer),
-        cmocka_unit_test(credentials_arrive_in_their_form),
-        cmocka_unit_test(a_client_certificate_is_shown),
-        cmocka_unit_test(what_may_have_happened_is_told_from_what_has_not),
-        cmocka_unit_test(an_answer_that_was_lost_is_asked_for_with_the_same_token),
-        cmocka_unit_test(answers_have_a_largest_size),
+        cmocka_unit_test(request_and_response_arrive_intact),
+        cmocka_unit_test(http_error_is_a_response),
+        cmocka_unit_test(credentials_are_sent_for_each_scheme),
+        cmocka_unit_test(client_certificate_is_presented),
+        cmocka_unit_test(unknown_outcome_differs_from_no_effect),
+        cmocka_unit_test(lost_response_is_retried_with_same_token),
+        cmocka_unit_test(response_size_is_limited),
         cmocka_unit_test(redirects_are_followed_on_request_and_on_the_same_host_only),
-        cmocka_unit_test(only_trusted_servers_are_talked_to),
-        cmocka_unit_test(plain_http_is_for_those_who_ask_for_it),
-        cmocka_unit_test(what_a_machine_tells_itself_is_never_asked),
-        cmocka_unit_test(requests_that_cannot_be_are_refused_at_once),
-        cmocka_unit_test(a_cancelled_request_ends_once_and_others_go_on),
-        cmocka_unit_test(there_are_only_so_many_at_a_time),
-        cmocka_unit_test(an_answer_waits_until_there_is_room_for_it),
+        cmocka_unit_test(untrusted_servers_are_rejected),
+        cmocka_unit_test(plain_http_requires_opt_in),
+        cmocka_unit_test(metadata_addresses_are_blocked),
+        cmocka_unit_test(invalid_requests_are_rejected_immediately),
+        cmocka_unit_test(cancel_completes_once_and_client_stays_usable),
+        cmocka_unit_test(concurrent_calls_are_limited),
+        cmocka_unit_test(response_waits_for_buffer_space),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

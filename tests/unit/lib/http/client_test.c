@@ -3,7 +3,7 @@
 #include "tests/support/kept_port.h"
 #include "tests/unit/lib/http/web_call.h"
 
-static void every_call_of_many_is_answered_once(void **state)
+static void each_of_many_calls_completes_once(void **state)
 {
     (void)state;
     enum { CALLS = 300 }; /* exceeds the stream limit, so some calls queue */
@@ -16,7 +16,7 @@ static void every_call_of_many_is_answered_once(void **state)
     for (int i = 0; i < CALLS; i++) {
         web_finish(&web, &calls[i]);
         assert_int_equal(calls[i].code, 0);
-        assert_int_equal(calls[i].call.answer.len, 1);
+        assert_int_equal(calls[i].call.response.len, 1);
         tt_http_call_fini(&calls[i].call);
     }
     assert_int_equal(web.requests, CALLS);
@@ -81,7 +81,7 @@ static void unreachable_server_is_unavailable(void **state)
     assert_int_equal(close(keeper), 0);
 }
 
-static void wrong_server_is_refused(void **state)
+static void wrong_server_is_rejected(void **state)
 {
     (void)state;
     struct web web;
@@ -95,7 +95,7 @@ static void wrong_server_is_refused(void **state)
     web_close(&web, &wc);
 }
 
-static void server_without_h2_is_refused(void **state)
+static void server_without_h2_is_rejected(void **state)
 {
     (void)state;
     struct web web;
@@ -108,7 +108,7 @@ static void server_without_h2_is_refused(void **state)
     web_close(&web, &wc);
 }
 
-static void oversized_answer_ends_the_call(void **state)
+static void oversized_response_fails_the_call(void **state)
 {
     (void)state;
     struct web web;
@@ -134,7 +134,7 @@ static void oversized_answer_ends_the_call(void **state)
 
 static void cancel_in_data(struct tt_http_call *call, struct tt_str bytes)
 {
-    ((struct web_call *)call->ctx)->pieces += bytes.len;
+    ((struct web_call *)call->ctx)->received += bytes.len;
     tt_http_call_cancel(call);
 }
 
@@ -148,18 +148,18 @@ static void cancel_inside_data_stops_it(void **state)
     wc.call.data = cancel_in_data;
     web_finish(&web, &wc);
     assert_int_equal(wc.code, TT_ECANCELED);
-    assert_true(wc.pieces > 0 && wc.pieces < web.big_size);
+    assert_true(wc.received > 0 && wc.received < web.big_size);
     web_close(&web, &wc);
 }
 
 static void count_data(struct tt_http_call *call, struct tt_str bytes)
 {
-    ((struct web_call *)call->ctx)->pieces += bytes.len;
+    ((struct web_call *)call->ctx)->received += bytes.len;
 }
 
 static bool has_a_window(void *ctx)
 {
-    return ((struct web_call *)ctx)->pieces == HTTP_CLIENT_STREAM_WINDOW;
+    return ((struct web_call *)ctx)->received == HTTP_CLIENT_STREAM_WINDOW;
 }
 
 static void a_paused_call_gets_a_window_and_stops_no_other(void **state)
@@ -178,20 +178,20 @@ static void a_paused_call_gets_a_window_and_stops_no_other(void **state)
     assert_int_equal(other.code, 0);
     tt_http_call_fini(&other.call);
     assert_int_equal(wc.done, 0);
-    assert_int_equal(wc.pieces, HTTP_CLIENT_STREAM_WINDOW);
+    assert_int_equal(wc.received, HTTP_CLIENT_STREAM_WINDOW);
     tt_http_call_pause(&wc.call, false);
     web_finish(&web, &wc);
     assert_int_equal(wc.code, 0);
-    assert_int_equal(wc.pieces, web.big_size + 1); /* see web.h */
+    assert_int_equal(wc.received, web.big_size + 1); /* see web.h */
     web_close(&web, &wc);
 }
 
-static bool client_is_gone(void *ctx)
+static bool client_is_closed(void *ctx)
 {
     return ((struct web *)ctx)->client_closed;
 }
 
-static void close_cancels_what_runs_and_what_waits(void **state)
+static void close_cancels_active_and_queued_calls(void **state)
 {
     (void)state;
     enum { CALLS = 120 }; /* 100 streams, 20 waiting */
@@ -210,7 +210,7 @@ static void close_cancels_what_runs_and_what_waits(void **state)
         tt_http_call_fini(&calls[i].call);
     }
     test_free(calls);
-    assert_true(fixture_turn_until(&web.fixture, client_is_gone, &web));
+    assert_true(fixture_turn_until(&web.fixture, client_is_closed, &web));
     web_down(&web);
 }
 
@@ -224,7 +224,7 @@ static bool no_connection(void *ctx)
     return stats.connections_open == 0 && web->client->conn_count == 0;
 }
 
-static bool everyone(void *ctx, const struct tt_peer_identity *peer)
+static bool match_any_peer(void *ctx, const struct tt_peer_identity *peer)
 {
     (void)ctx;
     (void)peer;
@@ -239,7 +239,7 @@ static void next_call_opens_a_new_connection(void **state)
     web_open(&web, NULL);
     web_exchange(&web, &wc, "GET", "/echo", TT_STR_NONE);
     tt_http_call_fini(&wc.call);
-    tt_http_server_cut(web.server, everyone, NULL);
+    tt_http_server_cut(web.server, match_any_peer, NULL);
     assert_true(fixture_turn_until(&web.fixture, no_connection, &web));
     web_exchange(&web, &wc, "GET", "/echo", TT_STR_NONE);
     assert_int_equal(wc.code, 0);
@@ -250,15 +250,15 @@ static void next_call_opens_a_new_connection(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_call_of_many_is_answered_once),
+        cmocka_unit_test(each_of_many_calls_completes_once),
         cmocka_unit_test(deadline_ends_a_call),
         cmocka_unit_test(unreachable_server_is_unavailable),
-        cmocka_unit_test(wrong_server_is_refused),
-        cmocka_unit_test(server_without_h2_is_refused),
-        cmocka_unit_test(oversized_answer_ends_the_call),
+        cmocka_unit_test(wrong_server_is_rejected),
+        cmocka_unit_test(server_without_h2_is_rejected),
+        cmocka_unit_test(oversized_response_fails_the_call),
         cmocka_unit_test(cancel_inside_data_stops_it),
         cmocka_unit_test(a_paused_call_gets_a_window_and_stops_no_other),
-        cmocka_unit_test(close_cancels_what_runs_and_what_waits),
+        cmocka_unit_test(close_cancels_active_and_queued_calls),
         cmocka_unit_test(next_call_opens_a_new_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -104,7 +104,7 @@ static void endless_continuations_end_the_connection(void **state)
 /* Appends a header block of get_root plus `count` fields of `size` bytes each, in 16 KiB frames. */
 static void put_block(struct tt_buf *frames, uint32_t stream, size_t count, size_t size)
 {
-    enum { PIECE = 16384 };
+    enum { CHUNK = 16384 };
     struct tt_buf block;
     tt_buf_init(&block, 4 << 20);
     tt_buf_append(&block, get_root, sizeof get_root);
@@ -122,11 +122,11 @@ static void put_block(struct tt_buf *frames, uint32_t stream, size_t count, size
     }
     struct tt_str left = tt_buf_view(&block);
     for (int type = F_HEADERS; left.len > 0; type = F_CONTINUATION) {
-        struct tt_str piece = tt_str_head(left, PIECE);
-        left = tt_str_skip(left, PIECE);
+        struct tt_str chunk = tt_str_head(left, CHUNK);
+        left = tt_str_skip(left, CHUNK);
         put_frame(frames, type,
                   (type == F_HEADERS ? END_STREAM : 0) | (left.len == 0 ? END_HEADERS : 0), stream,
-                  piece);
+                  chunk);
     }
     tt_buf_fini(&block);
 }
@@ -150,7 +150,7 @@ static struct tt_str find_frame(const struct raw *raw, int type, uint32_t stream
     return TT_STR_NONE;
 }
 
-static bool is_answered(void *ctx)
+static bool has_response(void *ctx)
 {
     return find_frame(ctx, F_HEADERS, 3).ptr != NULL || ((struct raw *)ctx)->closed;
 }
@@ -183,7 +183,7 @@ static void assert_block(struct web *web, size_t count, size_t size, int status,
     put_block(&frames, 1, count, size);
     put_frame(&frames, F_HEADERS, END_STREAM | END_HEADERS, 3, tt_str(get_root, sizeof get_root));
     raw_send(&raw, tt_buf_view(&frames));
-    assert_true(fixture_turn_until(&web->fixture, is_answered, &raw));
+    assert_true(fixture_turn_until(&web->fixture, has_response, &raw));
     struct tt_str end = find_frame(&raw, F_GOAWAY, 0);
     assert_int_equal(end.len >= 8 ? end.ptr[7] : 0, goaway);
     assert_int_equal(status_on(&raw, 1), status);
@@ -230,7 +230,7 @@ static void ping_flood_ends_the_connection(void **state)
     web_down(&web);
 }
 
-static void random_bytes_behind_the_preface_end_the_connection(void **state)
+static void garbage_after_preface_ends_the_connection(void **state)
 {
     (void)state;
     struct web web;
@@ -315,7 +315,7 @@ static void connections_of_a_client_are_limited(void **state)
 
 /* Connects with retries. The header timeout also applies to the handshake, which a stalled machine
  * can exceed. */
-static void raw_connect_in_time(struct web *web, struct raw *raw)
+static void raw_connect_with_retries(struct web *web, struct raw *raw)
 {
     int tries = 0;
     while (!raw_try_connect(web, raw, web->h1_tls) && ++tries < 50) {
@@ -324,18 +324,18 @@ static void raw_connect_in_time(struct web *web, struct raw *raw)
     assert_true(raw->opened);
 }
 
-static void half_a_request_is_cut_in_time(void **state)
+static void incomplete_request_times_out(void **state)
 {
     (void)state;
     struct web web;
     struct raw raw;
     struct tt_http_limits limits = {.header_timeout_ms = 300};
     web_up(&web, &limits);
-    raw_connect_in_time(&web, &raw);
+    raw_connect_with_retries(&web, &raw);
     raw_text(&raw, "GET /echo HTT");
     assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raw));
     raw_end(&web, &raw);
-    raw_connect_in_time(&web, &raw);
+    raw_connect_with_retries(&web, &raw);
     raw_text(&raw, "POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nhalf");
     assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raw));
     assert_int_equal(web.requests, 0);
@@ -376,10 +376,10 @@ int main(void)
         cmocka_unit_test(endless_continuations_end_the_connection),
         cmocka_unit_test(header_blocks_over_the_limit_end_their_stream_only),
         cmocka_unit_test(ping_flood_ends_the_connection),
-        cmocka_unit_test(random_bytes_behind_the_preface_end_the_connection),
+        cmocka_unit_test(garbage_after_preface_ends_the_connection),
         cmocka_unit_test(slow_reader_holds_no_more_than_the_backlog),
         cmocka_unit_test(connections_of_a_client_are_limited),
-        cmocka_unit_test(half_a_request_is_cut_in_time),
+        cmocka_unit_test(incomplete_request_times_out),
         cmocka_unit_test(body_bytes_of_a_client_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,9 +14,9 @@ struct peer {
     char path[64];     /* path of the current request */
     char message[256]; /* body of the current request */
     size_t message_size;
-    char answer[512];
-    size_t answer_size;
-    size_t answer_sent;
+    char response[512];
+    size_t response_size;
+    size_t response_sent;
     bool is_connected;
 };
 
@@ -41,12 +41,12 @@ static ssize_t peer_read(nghttp2_session *session, int32_t stream_id, uint8_t *b
 {
     (void)source;
     struct peer *peer = user;
-    size_t left = peer->answer_size - peer->answer_sent;
-    size_t piece = left < 7 ? left : 7; /* splits messages at arbitrary offsets */
-    assert_true(piece <= size);
-    memcpy(buf, peer->answer + peer->answer_sent, piece);
-    peer->answer_sent += piece;
-    if (peer->answer_sent == peer->answer_size) {
+    size_t left = peer->response_size - peer->response_sent;
+    size_t chunk = left < 7 ? left : 7; /* splits messages at arbitrary offsets */
+    assert_true(chunk <= size);
+    memcpy(buf, peer->response + peer->response_sent, chunk);
+    peer->response_sent += chunk;
+    if (peer->response_sent == peer->response_size) {
         *flags |= NGHTTP2_DATA_FLAG_EOF;
         if (strcmp(peer->path, "/cut") != 0) {
             *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
@@ -54,28 +54,28 @@ static ssize_t peer_read(nghttp2_session *session, int32_t stream_id, uint8_t *b
             assert_int_equal(nghttp2_submit_trailer(session, stream_id, &trailer, 1), 0);
         }
     }
-    return (ssize_t)piece;
+    return (ssize_t)chunk;
 }
 
 static void add_message(struct peer *peer, char flag, const char *bytes, size_t size)
 {
-    char *at = peer->answer + peer->answer_size;
+    char *at = peer->response + peer->response_size;
     at[0] = flag;
     at[1] = 0;
     at[2] = 0;
     at[3] = 0;
     at[4] = (char)size;
     memcpy(at + 5, bytes, size);
-    peer->answer_size += 5 + size;
+    peer->response_size += 5 + size;
 }
 
-static void peer_answer(struct peer *peer, int32_t stream_id)
+static void peer_respond(struct peer *peer, int32_t stream_id)
 {
     nghttp2_nv head[4] = {nv_of(":status", "200"), nv_of("content-type", "application/grpc"),
                           nv_of("grpc-status", "5"), nv_of("grpc-message", "no%20such%20pod")};
     nghttp2_data_provider provider = {.read_callback = peer_read};
-    peer->answer_size = 0;
-    peer->answer_sent = 0;
+    peer->response_size = 0;
+    peer->response_sent = 0;
     if (strcmp(peer->path, "/hang") == 0) {
         return;
     }
@@ -135,7 +135,7 @@ static int peer_frame(nghttp2_session *session, const nghttp2_frame *frame, void
     (void)session;
     bool is_request = frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS;
     if (is_request && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM)) {
-        peer_answer(user, frame->hd.stream_id);
+        peer_respond(user, frame->hd.stream_id);
     }
     return 0;
 }
@@ -284,7 +284,7 @@ static bool is_done(void *ctx)
     return ((struct outcome *)ctx)->done > 0;
 }
 
-static void ask(struct world *world, struct outcome *o, const char *path, bool is_stream,
+static void run_call(struct world *world, struct outcome *o, const char *path, bool is_stream,
                 uint64_t timeout_ms)
 {
     struct tt_err err;
@@ -304,7 +304,7 @@ static void ask(struct world *world, struct outcome *o, const char *path, bool i
 static void unary_call_gives_one_message(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/echo", false, 0);
+    run_call(*state, &o, "/echo", false, 0);
     assert_int_equal(o.code, 0);
     assert_int_equal(o.call.status, TT_GRPC_OK);
     assert_int_equal(o.reply_size, 5);
@@ -314,49 +314,49 @@ static void unary_call_gives_one_message(void **state)
 static void stream_gives_every_message_whole(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/three", true, 0);
+    run_call(*state, &o, "/three", true, 0);
     assert_int_equal(o.code, 0);
     assert_int_equal(o.messages, 3);
     assert_int_equal(o.reply_size, 8);
     assert_memory_equal(o.reply, "onethree", 8);
 }
 
-static void several_messages_are_no_unary_answer(void **state)
+static void unary_call_rejects_multiple_messages(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/three", false, 0);
+    run_call(*state, &o, "/three", false, 0);
     assert_int_equal(o.code, TT_EPROTO);
 }
 
 static void status_and_text_of_an_error_arrive(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/error", false, 0);
+    run_call(*state, &o, "/error", false, 0);
     assert_int_equal(o.code, TT_ENOTFOUND);
     assert_int_equal(o.call.status, TT_GRPC_NOT_FOUND);
     assert_non_null(strstr(o.text, "NOT_FOUND: no such pod"));
 }
 
-static void end_of_a_long_text_is_told(void **state)
+static void long_error_message_keeps_its_end(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/long", false, 0);
+    run_call(*state, &o, "/long", false, 0);
     assert_non_null(strstr(o.text, "/long: NOT_FOUND: ... xxx"));
     assert_non_null(strstr(o.text, "xxx: the cause"));
 }
 
-static void end_without_a_status_is_no_success(void **state)
+static void missing_status_is_an_error(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/cut", false, 0);
+    run_call(*state, &o, "/cut", false, 0);
     assert_int_equal(o.code, TT_ECLOSED);
     assert_int_equal(o.call.status, -1);
 }
 
-static void compressed_message_is_refused(void **state)
+static void compressed_message_is_rejected(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/compressed", true, 0);
+    run_call(*state, &o, "/compressed", true, 0);
     assert_int_equal(o.code, TT_EPROTO);
     assert_int_equal(o.messages, 0);
 }
@@ -364,9 +364,9 @@ static void compressed_message_is_refused(void **state)
 static void deadline_ends_a_call(void **state)
 {
     struct outcome o;
-    ask(*state, &o, "/hang", false, 100);
+    run_call(*state, &o, "/hang", false, 100);
     assert_int_equal(o.code, TT_ETIMEOUT);
-    ask(*state, &o, "/echo", false, 0); /* the connection is still usable */
+    run_call(*state, &o, "/echo", false, 0); /* the connection is still usable */
     assert_int_equal(o.code, 0);
 }
 
@@ -389,7 +389,7 @@ static void missing_socket_is_unavailable(void **state)
     struct outcome o;
     bool closed = false;
     assert_int_equal(tt_http_client_new(&config, &world->client, NULL), 0);
-    ask(world, &o, "/echo", false, 0);
+    run_call(world, &o, "/echo", false, 0);
     assert_int_equal(o.code, TT_EUNAVAILABLE);
     tt_http_client_close(world->client, set_true, &closed);
     assert_true(fixture_turn_until(&world->fixture, client_closed, &closed));
@@ -402,11 +402,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         GRPC_TEST(unary_call_gives_one_message),
         GRPC_TEST(stream_gives_every_message_whole),
-        GRPC_TEST(several_messages_are_no_unary_answer),
+        GRPC_TEST(unary_call_rejects_multiple_messages),
         GRPC_TEST(status_and_text_of_an_error_arrive),
-        GRPC_TEST(end_of_a_long_text_is_told),
-        GRPC_TEST(end_without_a_status_is_no_success),
-        GRPC_TEST(compressed_message_is_refused),
+        GRPC_TEST(long_error_message_keeps_its_end),
+        GRPC_TEST(missing_status_is_an_error),
+        GRPC_TEST(compressed_message_is_rejected),
         GRPC_TEST(deadline_ends_a_call),
         GRPC_TEST(missing_socket_is_unavailable),
     };

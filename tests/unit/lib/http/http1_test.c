@@ -32,7 +32,7 @@ static bool route_with_odd_status(struct web *web, struct tt_http_exchange *ex)
 }
 
 /* Proxied responses from pods can have any status code. */
-static void a_status_without_a_name_has_no_phrase(void **state)
+static void unknown_status_has_no_reason_phrase(void **state)
 {
     (void)state;
     struct web web;
@@ -51,7 +51,7 @@ static bool one_is_held(void *ctx)
     return ((struct web *)ctx)->held_count == 1;
 }
 
-static void pipelined_requests_are_answered_in_order(void **state)
+static void pipelined_responses_keep_order(void **state)
 {
     (void)state;
     struct web web;
@@ -97,7 +97,7 @@ static void chunked_bodies_go_both_ways(void **state)
     web_down(&web);
 }
 
-static void expectation_is_met_before_the_body(void **state)
+static void continue_is_sent_before_the_body(void **state)
 {
     (void)state;
     struct web web;
@@ -114,7 +114,7 @@ static void expectation_is_met_before_the_body(void **state)
     web_down(&web);
 }
 
-static void oversized_expectation_is_refused_without_the_body(void **state)
+static void oversized_expectation_is_rejected_early(void **state)
 {
     (void)state;
     struct web web;
@@ -167,7 +167,7 @@ static void malformed_messages_end_the_connection(void **state)
     web_down(&web);
 }
 
-static void oversized_headers_are_answered_431(void **state)
+static void oversized_headers_return_431(void **state)
 {
     (void)state;
     struct web web;
@@ -191,7 +191,7 @@ static void oversized_headers_are_answered_431(void **state)
     web_down(&web);
 }
 
-static void old_clients_get_a_stream_that_ends_with_the_connection(void **state)
+static void http10_stream_ends_with_the_connection(void **state)
 {
     (void)state;
     struct web web;
@@ -271,7 +271,7 @@ static void curl_round_trip(struct web *web, char *version)
     tt_buf_fini(&got);
 }
 
-static void curl_gets_back_what_it_sends_in_both_versions(void **state)
+static void curl_round_trips_over_http1_and_http2(void **state)
 {
     (void)state;
     if (access("/usr/bin/curl", X_OK) != 0) {
@@ -293,7 +293,7 @@ static bool may_sleep(void *ctx)
 }
 
 /* Closing a connection must discard its pending output, or the event loop would keep spinning. */
-static void a_client_that_hangs_up_lets_the_server_sleep(void **state)
+static void client_disconnect_leaves_loop_idle(void **state)
 {
     (void)state;
     struct web web;
@@ -313,16 +313,16 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keep_alive_serves_several_requests),
-        cmocka_unit_test(a_status_without_a_name_has_no_phrase),
-        cmocka_unit_test(pipelined_requests_are_answered_in_order),
+        cmocka_unit_test(unknown_status_has_no_reason_phrase),
+        cmocka_unit_test(pipelined_responses_keep_order),
         cmocka_unit_test(chunked_bodies_go_both_ways),
-        cmocka_unit_test(expectation_is_met_before_the_body),
-        cmocka_unit_test(oversized_expectation_is_refused_without_the_body),
+        cmocka_unit_test(continue_is_sent_before_the_body),
+        cmocka_unit_test(oversized_expectation_is_rejected_early),
         cmocka_unit_test(malformed_messages_end_the_connection),
-        cmocka_unit_test(oversized_headers_are_answered_431),
-        cmocka_unit_test(old_clients_get_a_stream_that_ends_with_the_connection),
-        cmocka_unit_test(a_client_that_hangs_up_lets_the_server_sleep),
-        cmocka_unit_test(curl_gets_back_what_it_sends_in_both_versions),
+        cmocka_unit_test(oversized_headers_return_431),
+        cmocka_unit_test(http10_stream_ends_with_the_connection),
+        cmocka_unit_test(client_disconnect_leaves_loop_idle),
+        cmocka_unit_test(curl_round_trips_over_http1_and_http2),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,8 +15,8 @@ struct raw {
     struct tt_buf in;
     bool opened;
     bool closed;
-    const char *wanted; /* text that raw_has searches for */
-    size_t wanted_count;
+    const char *expected; /* text that raw_has searches for */
+    size_t expected_count;
 };
 
 static inline void raw_opened(void *ctx, struct tt_tls_stream *stream)
@@ -96,18 +96,18 @@ static inline bool raw_has(void *ctx)
     struct tt_str rest = tt_buf_view(&raw->in);
     size_t found = 0;
     ptrdiff_t at;
-    while (rest.len > 0 && (at = tt_str_find_str(rest, tt_str_c(raw->wanted))) >= 0) {
+    while (rest.len > 0 && (at = tt_str_find_str(rest, tt_str_c(raw->expected))) >= 0) {
         found++;
-        rest = tt_str_skip(rest, (size_t)at + strlen(raw->wanted));
+        rest = tt_str_skip(rest, (size_t)at + strlen(raw->expected));
     }
-    return found >= raw->wanted_count;
+    return found >= raw->expected_count;
 }
 
 /* Waits until `text` has been received `count` times. Returns false on timeout. */
 static inline bool raw_wait(struct web *web, struct raw *raw, const char *text, size_t count)
 {
-    raw->wanted = text;
-    raw->wanted_count = count;
+    raw->expected = text;
+    raw->expected_count = count;
     return fixture_turn_until(&web->fixture, raw_has, raw);
 }
 

@@ -15,8 +15,8 @@ static void h2_request_reaches_the_handler_and_back(void **state)
     assert_int_equal(wc.code, 0);
     assert_int_equal(wc.call.status, 200);
     assert_string_equal(wc.type, "text/plain");
-    assert_int_equal(wc.call.answer.len, 5);
-    assert_memory_equal(wc.call.answer.ptr, "hello", 5);
+    assert_int_equal(wc.call.response.len, 5);
+    assert_memory_equal(wc.call.response.ptr, "hello", 5);
     assert_int_equal(web.last_method, TT_HTTP_POST);
     assert_string_equal(web.last_path, "/echo");
     assert_string_equal(web.last_query, "a=b");
@@ -32,9 +32,9 @@ static void owned_parts_are_released_once_after_they_were_sent(void **state)
     web_open(&web, NULL);
     for (int i = 1; i <= 3; i++) {
         web_exchange(&web, &wc, "GET", "/big", TT_STR_NONE);
-        assert_int_equal(wc.call.answer.len, web.big_size + 1);
-        assert_int_equal(wc.call.answer.ptr[0], '<');
-        assert_int_equal(wc.call.answer.ptr[web.big_size], 'b');
+        assert_int_equal(wc.call.response.len, web.big_size + 1);
+        assert_int_equal(wc.call.response.ptr[0], '<');
+        assert_int_equal(wc.call.response.ptr[web.big_size], 'b');
         assert_int_equal(web.released, i);
         tt_http_call_fini(&wc.call);
     }
@@ -49,12 +49,12 @@ static void head_has_the_length_but_no_body(void **state)
     web_open(&web, NULL);
     web_exchange(&web, &wc, "HEAD", "/big", TT_STR_NONE);
     assert_int_equal(wc.code, 0);
-    assert_int_equal(wc.call.answer.len, 0);
+    assert_int_equal(wc.call.response.len, 0);
     assert_int_equal(web.released, 1);
     web_close(&web, &wc);
 }
 
-static void body_of_a_megabyte_arrives_whole(void **state)
+static void megabyte_body_arrives_intact(void **state)
 {
     (void)state;
     struct web web;
@@ -62,12 +62,12 @@ static void body_of_a_megabyte_arrives_whole(void **state)
     web_open(&web, NULL);
     web_exchange(&web, &wc, "PUT", "/echo", tt_str(web.big, 1 << 20));
     assert_int_equal(wc.code, 0);
-    assert_int_equal(wc.call.answer.len, 1 << 20);
-    assert_memory_equal(wc.call.answer.ptr, web.big, 1 << 20);
+    assert_int_equal(wc.call.response.len, 1 << 20);
+    assert_memory_equal(wc.call.response.ptr, web.big, 1 << 20);
     web_close(&web, &wc);
 }
 
-static void oversized_body_is_answered_413(void **state)
+static void oversized_body_returns_413(void **state)
 {
     (void)state;
     struct web web;
@@ -76,7 +76,7 @@ static void oversized_body_is_answered_413(void **state)
     web_open(&web, &limits);
     web_exchange(&web, &wc, "PUT", "/echo", tt_str(web.big, 1001));
     assert_int_equal(wc.call.status, 413);
-    assert_true(tt_str_find_str(tt_buf_view(&wc.call.answer), TT_STR("RequestEntityTooLarge")) > 0);
+    assert_true(tt_str_find_str(tt_buf_view(&wc.call.response), TT_STR("RequestEntityTooLarge")) > 0);
     assert_int_equal(web.requests, 0);
     tt_http_call_fini(&wc.call);
     web_exchange(&web, &wc, "PUT", "/echo", tt_str(web.big, 1000));
@@ -84,7 +84,7 @@ static void oversized_body_is_answered_413(void **state)
     web_close(&web, &wc);
 }
 
-static void too_many_requests_of_a_client_are_answered_429(void **state)
+static void too_many_requests_per_client_return_429(void **state)
 {
     (void)state;
     struct web web;
@@ -119,7 +119,7 @@ static bool one_is_cancelled(void *ctx)
     return ((struct web *)ctx)->cancelled == 1;
 }
 
-static void handler_hears_that_the_client_cancelled(void **state)
+static void handler_is_notified_of_cancellation(void **state)
 {
     (void)state;
     struct web web;
@@ -137,24 +137,24 @@ static void handler_hears_that_the_client_cancelled(void **state)
     assert_int_equal(web.cancelled, 1);
 }
 
-static void count_pieces(struct tt_http_call *call, struct tt_str bytes)
+static void count_bytes(struct tt_http_call *call, struct tt_str bytes)
 {
-    ((struct web_call *)call->ctx)->pieces += bytes.len;
+    ((struct web_call *)call->ctx)->received += bytes.len;
 }
 
 static bool has_six(void *ctx)
 {
-    return ((struct web_call *)ctx)->pieces == 6;
+    return ((struct web_call *)ctx)->received == 6;
 }
 
-static void stream_pieces_arrive_as_they_are_written(void **state)
+static void stream_chunks_arrive_as_they_are_written(void **state)
 {
     (void)state;
     struct web web;
     struct web_call wc;
     web_open(&web, NULL);
     web_start(&web, &wc, "GET", "/stream", TT_STR_NONE);
-    wc.call.data = count_pieces;
+    wc.call.data = count_bytes;
     assert_true(fixture_turn_until(&web.fixture, one_is_held, &web));
     struct tt_http_part parts[2] = {{TT_STR("abc"), NULL, NULL},
                                     {TT_STR("def"), &web, web_release}};
@@ -169,7 +169,7 @@ static void stream_pieces_arrive_as_they_are_written(void **state)
     web_close(&web, &wc);
 }
 
-static void aborted_stream_is_no_complete_answer(void **state)
+static void aborted_stream_fails_the_call(void **state)
 {
     (void)state;
     struct web web;
@@ -194,12 +194,12 @@ static void cut_ends_the_connections_of_an_identity(void **state)
     (void)state;
     struct web web;
     struct web_call wc;
-    int asked = 0;
+    int checks = 0;
     web_open(&web, NULL);
     web_start(&web, &wc, "GET", "/hold", TT_STR_NONE);
     assert_true(fixture_turn_until(&web.fixture, one_is_held, &web));
-    tt_http_server_cut(web.server, cut_alice, &asked);
-    assert_int_equal(asked, 1);
+    tt_http_server_cut(web.server, cut_alice, &checks);
+    assert_int_equal(checks, 1);
     web_finish(&web, &wc);
     assert_int_equal(wc.code, TT_ECLOSED);
     assert_int_equal(web.cancelled, 1);
@@ -208,7 +208,7 @@ static void cut_ends_the_connections_of_an_identity(void **state)
 
 /* Returns the expiry time of the client's certificate. Certificates have whole seconds, so a time
  * computed from the test's clock could be up to one second off. */
-static uint64_t certificate_end_ms(const struct web *web)
+static uint64_t certificate_expiry_ms(const struct web *web)
 {
     assert_non_null(web->held[0]);
     return tt_http_peer(web->held[0])->not_after_ms;
@@ -216,7 +216,7 @@ static uint64_t certificate_end_ms(const struct web *web)
 
 /* Retries a request until it gets a response. Requests fail until the client learns that its
  * connection is draining. */
-static void exchange_until_answered(struct web *web, struct web_call *wc)
+static void exchange_with_retries(struct web *web, struct web_call *wc)
 {
     int tries = 0;
     do {
@@ -225,7 +225,7 @@ static void exchange_until_answered(struct web *web, struct web_call *wc)
     assert_int_equal(wc->code, 0);
 }
 
-static void a_connection_takes_no_request_after_its_certificate_but_ends_what_runs(void **state)
+static void certificate_expiry_drains_connection(void **state)
 {
     (void)state;
     struct web web;
@@ -235,13 +235,13 @@ static void a_connection_takes_no_request_after_its_certificate_but_ends_what_ru
     web_open(&web, NULL);
     web_start(&web, &wc, "GET", "/hold", TT_STR_NONE);
     assert_true(fixture_turn_until(&web.fixture, one_is_held, &web));
-    uint64_t end_ms = certificate_end_ms(&web);
+    uint64_t end_ms = certificate_expiry_ms(&web);
     tt_http_server_get_stats(web.server, &stats);
     uint64_t seen = stats.connections_seen;
     tt_http_server_expire(web.server, end_ms - 1);
     tt_http_server_expire(web.server, end_ms);
     tt_http_server_expire(web.server, end_ms + 2999);
-    exchange_until_answered(&web, &next);
+    exchange_with_retries(&web, &next);
     assert_int_equal(next.call.status, 200);
     tt_http_server_get_stats(web.server, &stats);
     assert_int_equal(stats.connections_seen, seen + 1); /* over a new connection */
@@ -253,7 +253,7 @@ static void a_connection_takes_no_request_after_its_certificate_but_ends_what_ru
     web_close(&web, &wc);
 }
 
-static void what_outlives_its_certificate_for_long_is_cut(void **state)
+static void expired_connection_is_closed_after_grace_period(void **state)
 {
     (void)state;
     struct web web;
@@ -261,7 +261,7 @@ static void what_outlives_its_certificate_for_long_is_cut(void **state)
     web_open(&web, NULL);
     web_start(&web, &wc, "GET", "/hold", TT_STR_NONE);
     assert_true(fixture_turn_until(&web.fixture, one_is_held, &web));
-    uint64_t end_ms = certificate_end_ms(&web);
+    uint64_t end_ms = certificate_expiry_ms(&web);
     tt_http_server_expire(web.server, end_ms);
     tt_http_server_expire(web.server, end_ms + 3000);
     web_finish(&web, &wc);
@@ -297,7 +297,7 @@ static void stop_lets_a_running_request_end(void **state)
     web_close(&web, &wc);
 }
 
-static void stop_cuts_what_does_not_end(void **state)
+static void stop_aborts_requests_after_timeout(void **state)
 {
     (void)state;
     struct web web;
@@ -319,17 +319,17 @@ int main(void)
         cmocka_unit_test(h2_request_reaches_the_handler_and_back),
         cmocka_unit_test(owned_parts_are_released_once_after_they_were_sent),
         cmocka_unit_test(head_has_the_length_but_no_body),
-        cmocka_unit_test(body_of_a_megabyte_arrives_whole),
-        cmocka_unit_test(oversized_body_is_answered_413),
-        cmocka_unit_test(too_many_requests_of_a_client_are_answered_429),
-        cmocka_unit_test(handler_hears_that_the_client_cancelled),
-        cmocka_unit_test(stream_pieces_arrive_as_they_are_written),
-        cmocka_unit_test(aborted_stream_is_no_complete_answer),
+        cmocka_unit_test(megabyte_body_arrives_intact),
+        cmocka_unit_test(oversized_body_returns_413),
+        cmocka_unit_test(too_many_requests_per_client_return_429),
+        cmocka_unit_test(handler_is_notified_of_cancellation),
+        cmocka_unit_test(stream_chunks_arrive_as_they_are_written),
+        cmocka_unit_test(aborted_stream_fails_the_call),
         cmocka_unit_test(cut_ends_the_connections_of_an_identity),
-        cmocka_unit_test(a_connection_takes_no_request_after_its_certificate_but_ends_what_runs),
-        cmocka_unit_test(what_outlives_its_certificate_for_long_is_cut),
+        cmocka_unit_test(certificate_expiry_drains_connection),
+        cmocka_unit_test(expired_connection_is_closed_after_grace_period),
         cmocka_unit_test(stop_lets_a_running_request_end),
-        cmocka_unit_test(stop_cuts_what_does_not_end),
+        cmocka_unit_test(stop_aborts_requests_after_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,7 +28,7 @@ static void headers_go_out_in_stored_blocks(void **state)
     tt_spdy_fini(&spdy);
 }
 
-static void events_are_the_same_in_pieces_of_any_size(void **state)
+static void events_do_not_depend_on_chunk_size(void **state)
 {
     (void)state;
     static const char bytes[] = "\x80\3\0\2\0\0\0\6\0\0\0\1zz"         /* reply */
@@ -60,7 +60,7 @@ static void events_are_the_same_in_pieces_of_any_size(void **state)
     }
 }
 
-static void what_is_no_spdy_is_told(void **state)
+static void wrong_version_is_a_protocol_error(void **state)
 {
     (void)state;
     struct tt_spdy spdy;
@@ -77,8 +77,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(headers_go_out_in_stored_blocks),
-        cmocka_unit_test(events_are_the_same_in_pieces_of_any_size),
-        cmocka_unit_test(what_is_no_spdy_is_told),
+        cmocka_unit_test(events_do_not_depend_on_chunk_size),
+        cmocka_unit_test(wrong_version_is_a_protocol_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 struct end {
     struct tt_http_tunnel *tunnel; /* NULL once closed */
     struct tt_buf in;
-    const char *wanted;
+    const char *expected;
     char protocol[64];
     bool opened, closed;
     struct tt_err err; /* code 0 after a clean close */
@@ -51,10 +51,10 @@ static bool is_closed(void *ctx)
     return ((struct end *)ctx)->closed;
 }
 
-static bool has_wanted(void *ctx)
+static bool has_expected(void *ctx)
 {
     const struct end *end = ctx;
-    return tt_str_find_str(tt_buf_view(&end->in), tt_str_c(end->wanted)) >= 0;
+    return tt_str_find_str(tt_buf_view(&end->in), tt_str_c(end->expected)) >= 0;
 }
 
 /* ---- the server: /up echoes until "bye"; /no rejects the upgrade ---- */
@@ -114,7 +114,7 @@ static void finish(struct web *web, struct end *end)
     web_down(web);
 }
 
-static void bytes_go_both_ways_until_the_server_ends(void **state)
+static void bytes_flow_both_ways_until_server_closes(void **state)
 {
     (void)state;
     struct web web;
@@ -124,8 +124,8 @@ static void bytes_go_both_ways_until_the_server_ends(void **state)
     begin(&web, &end, "/up");
     assert_string_equal(end.protocol, "v4");
     assert_int_equal(tt_http_tunnel_write(end.tunnel, TT_STR("one")), TT_OK);
-    end.wanted = "one";
-    assert_true(fixture_turn_until(&web.fixture, has_wanted, &end));
+    end.expected = "one";
+    assert_true(fixture_turn_until(&web.fixture, has_expected, &end));
     assert_int_equal(tt_http_tunnel_write(end.tunnel, TT_STR("bye")), TT_OK);
     assert_true(fixture_turn_until(&web.fixture, is_closed, &end));
     assert_int_equal(end.err.code, TT_OK);
@@ -133,7 +133,7 @@ static void bytes_go_both_ways_until_the_server_ends(void **state)
     finish(&web, &end);
 }
 
-static void a_refusal_keeps_its_meaning(void **state)
+static void rejected_upgrade_keeps_code_and_message(void **state)
 {
     (void)state;
     struct web web;
@@ -147,7 +147,7 @@ static void a_refusal_keeps_its_meaning(void **state)
     finish(&web, &end);
 }
 
-static void the_server_hears_that_the_client_left(void **state)
+static void server_is_notified_of_client_close(void **state)
 {
     (void)state;
     struct web web;
@@ -163,7 +163,7 @@ static void the_server_hears_that_the_client_left(void **state)
     assert_int_equal(web.cancelled, 1);
 }
 
-static void what_comes_right_behind_the_request_is_not_lost(void **state)
+static void early_data_after_request_is_not_lost(void **state)
 {
     (void)state;
     struct web web;
@@ -199,10 +199,10 @@ static void an_upgrade_without_connection_is_a_plain_request(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bytes_go_both_ways_until_the_server_ends),
-        cmocka_unit_test(a_refusal_keeps_its_meaning),
-        cmocka_unit_test(the_server_hears_that_the_client_left),
-        cmocka_unit_test(what_comes_right_behind_the_request_is_not_lost),
+        cmocka_unit_test(bytes_flow_both_ways_until_server_closes),
+        cmocka_unit_test(rejected_upgrade_keeps_code_and_message),
+        cmocka_unit_test(server_is_notified_of_client_close),
+        cmocka_unit_test(early_data_after_request_is_not_lost),
         cmocka_unit_test(an_upgrade_without_connection_is_a_plain_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

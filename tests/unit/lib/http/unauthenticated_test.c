@@ -3,143 +3,143 @@
 #include "tests/unit/lib/http/raw.h"
 
 /* The server of web.h plus a TLS context for clients without a certificate. */
-struct street {
+struct harness {
     struct web web;
     struct tt_tls_context *anonymous;
 };
 
-static void street_up(struct street *street, const struct tt_http_limits *limits)
+static void harness_up(struct harness *harness, const struct tt_http_limits *limits)
 {
     char paths[3][FIXTURE_PATH_SIZE];
     struct tt_err err;
     tt_err_init(&err);
-    web_up(&street->web, limits);
-    struct tt_tls_config config = fixture_config(false, paths, &street->web.fixture, "user");
+    web_up(&harness->web, limits);
+    struct tt_tls_config config = fixture_config(false, paths, &harness->web.fixture, "user");
     config.cert_path = NULL;
     config.key_path = NULL;
     config.alpn = "http/1.1";
-    fixture_must(tt_tls_context_new(&config, &street->anonymous, &err), &err);
+    fixture_must(tt_tls_context_new(&config, &harness->anonymous, &err), &err);
 }
 
-static void street_down(struct street *street)
+static void harness_down(struct harness *harness)
 {
-    tt_tls_context_unref(street->anonymous);
-    web_down(&street->web);
+    tt_tls_context_unref(harness->anonymous);
+    web_down(&harness->web);
 }
 
 /* Sends `request` on a new connection and asserts that the response contains `status`. */
-static void assert_answer(struct street *street, struct tt_tls_context *tls, struct tt_str request,
+static void assert_status(struct harness *harness, struct tt_tls_context *tls, struct tt_str request,
                           const char *status)
 {
     struct raw raw;
-    raw_connect(&street->web, &raw, tls);
+    raw_connect(&harness->web, &raw, tls);
     raw_send(&raw, request);
-    assert_true(raw_wait(&street->web, &raw, status, 1));
-    raw_end(&street->web, &raw);
+    assert_true(raw_wait(&harness->web, &raw, status, 1));
+    raw_end(&harness->web, &raw);
 }
 
-static void strangers_have_little_to_say(void **state)
+static void unauthenticated_request_size_is_limited(void **state)
 {
     (void)state;
-    struct street street;
+    struct harness harness;
     struct tt_buf request;
-    street_up(&street, NULL);
-    struct tt_tls_context *known = street.web.h1_tls;
+    harness_up(&harness, NULL);
+    struct tt_tls_context *authenticated = harness.web.h1_tls;
     tt_buf_init(&request, 1 << 20);
     tt_buf_c(&request, "POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 30000\r\n\r\n");
-    tt_buf_str(&request, tt_str(street.web.big, 30000));
-    assert_answer(&street, street.anonymous, tt_buf_view(&request), "HTTP/1.1 413 ");
-    assert_answer(&street, known, tt_buf_view(&request), "HTTP/1.1 200 ");
+    tt_buf_str(&request, tt_str(harness.web.big, 30000));
+    assert_status(&harness, harness.anonymous, tt_buf_view(&request), "HTTP/1.1 413 ");
+    assert_status(&harness, authenticated, tt_buf_view(&request), "HTTP/1.1 200 ");
     tt_buf_reset(&request);
     tt_buf_c(&request, "GET /echo HTTP/1.1\r\nHost: a\r\nX-Long: ");
-    tt_buf_str(&request, tt_str(street.web.big, 9000));
+    tt_buf_str(&request, tt_str(harness.web.big, 9000));
     tt_buf_c(&request, "\r\n\r\n");
-    assert_answer(&street, street.anonymous, tt_buf_view(&request), "HTTP/1.1 431 ");
-    assert_answer(&street, known, tt_buf_view(&request), "HTTP/1.1 200 ");
+    assert_status(&harness, harness.anonymous, tt_buf_view(&request), "HTTP/1.1 431 ");
+    assert_status(&harness, authenticated, tt_buf_view(&request), "HTTP/1.1 200 ");
     tt_buf_fini(&request);
-    street_down(&street);
+    harness_down(&harness);
 }
 
-enum { ROOM = 4 };
+enum { LIMIT = 4 };
 
-static void a_newcomer_takes_the_place_of_an_idle_stranger(void **state)
+static void new_connection_evicts_idle_unauthenticated_one(void **state)
 {
     (void)state;
-    struct street street;
-    struct raw known;
-    struct raw strangers[ROOM];
+    struct harness harness;
+    struct raw authenticated;
+    struct raw anonymous[LIMIT];
     struct raw late;
-    struct tt_http_limits limits = {.strangers_max = ROOM, .connections_max = 1};
-    street_up(&street, &limits);
-    raw_connect(&street.web, &known, street.web.h1_tls);
-    for (int i = 0; i < ROOM; i++) {
-        raw_connect(&street.web, &strangers[i], street.anonymous);
+    struct tt_http_limits limits = {.unauth_max = LIMIT, .connections_max = 1};
+    harness_up(&harness, &limits);
+    raw_connect(&harness.web, &authenticated, harness.web.h1_tls);
+    for (int i = 0; i < LIMIT; i++) {
+        raw_connect(&harness.web, &anonymous[i], harness.anonymous);
     }
-    raw_text(&strangers[0], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n"); /* marks it as recently active */
-    assert_true(raw_wait(&street.web, &strangers[0], " 200 OK", 1));
-    raw_connect(&street.web, &late, street.anonymous);
-    assert_true(fixture_turn_until(&street.web.fixture, raw_is_closed, &strangers[1]));
-    raw_text(&known, "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
-    assert_true(raw_wait(&street.web, &known, " 200 OK", 1));
+    raw_text(&anonymous[0], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n"); /* marks it as recently active */
+    assert_true(raw_wait(&harness.web, &anonymous[0], " 200 OK", 1));
+    raw_connect(&harness.web, &late, harness.anonymous);
+    assert_true(fixture_turn_until(&harness.web.fixture, raw_is_closed, &anonymous[1]));
+    raw_text(&authenticated, "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
+    assert_true(raw_wait(&harness.web, &authenticated, " 200 OK", 1));
     raw_text(&late, "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
-    assert_true(raw_wait(&street.web, &late, " 200 OK", 1));
-    assert_false(strangers[0].closed);
-    for (int i = 0; i < ROOM; i++) {
-        raw_end(&street.web, &strangers[i]);
+    assert_true(raw_wait(&harness.web, &late, " 200 OK", 1));
+    assert_false(anonymous[0].closed);
+    for (int i = 0; i < LIMIT; i++) {
+        raw_end(&harness.web, &anonymous[i]);
     }
-    raw_end(&street.web, &known);
-    raw_end(&street.web, &late);
-    street_down(&street);
+    raw_end(&harness.web, &authenticated);
+    raw_end(&harness.web, &late);
+    harness_down(&harness);
 }
 
 static bool route_with_token(struct web *web, struct tt_http_exchange *ex)
 {
     (void)web;
-    tt_http_know(ex, TT_STR("spiffe://test/serviceaccount/default/x"));
+    tt_http_authenticate(ex, TT_STR("spiffe://test/serviceaccount/default/x"));
     return false;
 }
 
-static void who_shows_a_token_is_a_stranger_no_longer(void **state)
+static void token_authenticates_the_connection(void **state)
 {
     (void)state;
-    struct street street;
+    struct harness harness;
     struct raw raw;
-    struct raw strangers[ROOM + 1];
-    struct tt_http_limits limits = {.strangers_max = ROOM};
-    street_up(&street, &limits);
-    raw_connect(&street.web, &raw, street.anonymous);
-    street.web.route = route_with_token;
+    struct raw anonymous[LIMIT + 1];
+    struct tt_http_limits limits = {.unauth_max = LIMIT};
+    harness_up(&harness, &limits);
+    raw_connect(&harness.web, &raw, harness.anonymous);
+    harness.web.route = route_with_token;
     raw_text(&raw, "POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nhi");
-    assert_true(raw_wait(&street.web, &raw, " 200 OK", 1));
-    street.web.route = NULL;
-    for (int i = 0; i <= ROOM; i++) {
-        raw_connect(&street.web, &strangers[i], street.anonymous);
+    assert_true(raw_wait(&harness.web, &raw, " 200 OK", 1));
+    harness.web.route = NULL;
+    for (int i = 0; i <= LIMIT; i++) {
+        raw_connect(&harness.web, &anonymous[i], harness.anonymous);
     }
     raw_text(&raw, "POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 30000\r\n\r\n");
-    raw_send(&raw, tt_str(street.web.big, 30000));
-    assert_true(raw_wait(&street.web, &raw, " 200 OK", 2));
-    for (int i = 0; i <= ROOM; i++) {
-        raw_end(&street.web, &strangers[i]);
+    raw_send(&raw, tt_str(harness.web.big, 30000));
+    assert_true(raw_wait(&harness.web, &raw, " 200 OK", 2));
+    for (int i = 0; i <= LIMIT; i++) {
+        raw_end(&harness.web, &anonymous[i]);
     }
-    raw_end(&street.web, &raw);
-    street_down(&street);
+    raw_end(&harness.web, &raw);
+    harness_down(&harness);
 }
 
-static void know_by_token(struct tt_http_exchange *ex)
+static void authenticate_by_token(struct tt_http_exchange *ex)
 {
     if (tt_str_eq_c(tt_http_request(ex)->authorization, "Bearer good")) {
-        tt_http_know(ex, TT_STR("spiffe://test/serviceaccount/default/x"));
+        tt_http_authenticate(ex, TT_STR("spiffe://test/serviceaccount/default/x"));
     }
 }
 
 /* Terraform uploads its state hours later, on a new connection. */
-static void a_token_counts_for_the_request_that_shows_it(void **state)
+static void token_lifts_limits_for_its_own_request(void **state)
 {
     (void)state;
     static const char *const words[][2] = {{"good", "HTTP/1.1 200 "}, {"bad", "HTTP/1.1 413 "}};
-    struct street street;
-    street_up(&street, NULL);
-    street.web.announced = know_by_token;
+    struct harness harness;
+    harness_up(&harness, NULL);
+    harness.web.announced = authenticate_by_token;
     for (size_t i = 0; i < 2; i++) {
         TT_AUTO_BUF struct tt_buf request;
         tt_buf_init(&request, 1 << 20);
@@ -147,10 +147,10 @@ static void a_token_counts_for_the_request_that_shows_it(void **state)
                       "POST /echo HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer %s\r\n"
                       "Content-Length: 30000\r\n\r\n",
                       words[i][0]);
-        tt_buf_str(&request, tt_str(street.web.big, 30000));
-        assert_answer(&street, street.anonymous, tt_buf_view(&request), words[i][1]);
+        tt_buf_str(&request, tt_str(harness.web.big, 30000));
+        assert_status(&harness, harness.anonymous, tt_buf_view(&request), words[i][1]);
     }
-    street_down(&street);
+    harness_down(&harness);
 }
 
 struct drip {
@@ -172,33 +172,33 @@ static bool drips_until_closed(void *ctx)
 }
 
 /* Every byte counts as activity, but the request never completes. */
-static void a_body_that_drips_is_cut_in_time(void **state)
+static void slow_body_times_out(void **state)
 {
     (void)state;
-    struct street street;
+    struct harness harness;
     struct drip drip = {.last_ms = 0};
     struct raw *raw = &drip.raw;
     struct tt_http_limits limits = {.header_timeout_ms = 1000};
-    street_up(&street, &limits);
+    harness_up(&harness, &limits);
     int tries = 0;
-    while (!raw_try_connect(&street.web, raw, street.web.h1_tls) && ++tries < 50) {
-        raw_end(&street.web, raw); /* the timeout also applies to the handshake */
+    while (!raw_try_connect(&harness.web, raw, harness.web.h1_tls) && ++tries < 50) {
+        raw_end(&harness.web, raw); /* the timeout also applies to the handshake */
     }
     raw_text(raw, "POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 2000000\r\n\r\n");
-    assert_true(fixture_turn_until(&street.web.fixture, drips_until_closed, &drip));
-    assert_int_equal(street.web.requests, 0);
-    raw_end(&street.web, raw);
-    street_down(&street);
+    assert_true(fixture_turn_until(&harness.web.fixture, drips_until_closed, &drip));
+    assert_int_equal(harness.web.requests, 0);
+    raw_end(&harness.web, raw);
+    harness_down(&harness);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(strangers_have_little_to_say),
-        cmocka_unit_test(a_newcomer_takes_the_place_of_an_idle_stranger),
-        cmocka_unit_test(who_shows_a_token_is_a_stranger_no_longer),
-        cmocka_unit_test(a_token_counts_for_the_request_that_shows_it),
-        cmocka_unit_test(a_body_that_drips_is_cut_in_time),
+        cmocka_unit_test(unauthenticated_request_size_is_limited),
+        cmocka_unit_test(new_connection_evicts_idle_unauthenticated_one),
+        cmocka_unit_test(token_authenticates_the_connection),
+        cmocka_unit_test(token_lifts_limits_for_its_own_request),
+        cmocka_unit_test(slow_body_times_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,7 +43,7 @@ static void query_is_decoded(void **state)
     assert_int_equal(tt_query_u64(&query, "q", &limit, NULL), TT_EBADREQUEST);
 }
 
-static void bad_queries_are_refused(void **state)
+static void bad_queries_are_rejected(void **state)
 {
     struct tt_query query;
     assert_int_equal(tt_query_parse(TT_STR("a=%"), *state, &query, NULL), TT_EBADREQUEST);
@@ -73,7 +73,7 @@ static void path_is_split(void **state)
     assert_int_equal(path.count, 0);
 }
 
-static void ambiguous_paths_are_refused(void **state)
+static void ambiguous_paths_are_rejected(void **state)
 {
     static const char *const bad[] = {"",     "api",    "//a",     "/a//b", "/a/../b",
                                       "/a/.", "/a%2fb", "/%2e%2e", "/a%00", "/a%4"};
@@ -83,7 +83,7 @@ static void ambiguous_paths_are_refused(void **state)
     }
 }
 
-static void encoding_is_undone_by_decoding(void **state)
+static void encoding_round_trips(void **state)
 {
     (void)state;
     char all[255];
@@ -104,10 +104,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(query_is_decoded),
-        cmocka_unit_test(bad_queries_are_refused),
+        cmocka_unit_test(bad_queries_are_rejected),
         cmocka_unit_test(path_is_split),
-        cmocka_unit_test(ambiguous_paths_are_refused),
-        cmocka_unit_test(encoding_is_undone_by_decoding),
+        cmocka_unit_test(ambiguous_paths_are_rejected),
+        cmocka_unit_test(encoding_round_trips),
     };
     return cmocka_run_group_tests(tests, arena_up, arena_down);
 }

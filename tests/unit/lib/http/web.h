@@ -58,7 +58,7 @@ static inline void web_drained(void *ctx, struct tt_http_exchange *ex)
     ((struct web *)ctx)->drained++;
 }
 
-static inline void web_note(struct web *web, struct tt_http_exchange *ex)
+static inline void web_record_request(struct web *web, struct tt_http_exchange *ex)
 {
     const struct tt_http_request *request = tt_http_request(ex);
     const struct tt_peer_identity *peer = tt_http_peer(ex);
@@ -79,7 +79,7 @@ static inline void web_request(void *ctx, struct tt_http_exchange *ex)
     struct web *web = ctx;
     const struct tt_http_request *request = tt_http_request(ex);
     struct tt_http_header type = {TT_STR("content-type"), TT_STR("text/plain")};
-    web_note(web, ex);
+    web_record_request(web, ex);
     if (web->route && web->route(web, ex)) {
         return;
     }
@@ -149,7 +149,7 @@ static inline void web_up(struct web *web, const struct tt_http_limits *limits)
                                            .tls = web->server_tls,
                                            .host = "127.0.0.1",
                                            .handler = {web_request, web_cancelled, web},
-                                           .announced = web_announced};
+                                           .preauth = web_announced};
     if (limits) {
         config.limits = *limits;
     }

@@ -13,7 +13,7 @@ struct web_call {
     struct tt_http_call call;
     int done;
     int code;      /* error code; 0 if a response arrived */
-    size_t pieces; /* bytes passed to the data callback */
+    size_t received; /* bytes passed to the data callback */
     char type[64]; /* content-type */
 };
 

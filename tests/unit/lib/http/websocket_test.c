@@ -8,7 +8,7 @@
 
 #include "lib/http/websocket.h"
 
-static void the_key_is_answered_as_in_the_standard(void **state)
+static void accept_key_matches_rfc_example(void **state)
 {
     (void)state;
     char out[TT_WEBSOCKET_ACCEPT_SIZE];
@@ -16,7 +16,7 @@ static void the_key_is_answered_as_in_the_standard(void **state)
     assert_string_equal(out, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
 }
 
-static void messages_are_the_same_in_pieces_of_any_size(void **state)
+static void messages_do_not_depend_on_chunk_size(void **state)
 {
     (void)state;
     /* "Hello" in two frames with a ping between them; an empty binary message. */
@@ -26,7 +26,7 @@ static void messages_are_the_same_in_pieces_of_any_size(void **state)
                                 "\x82\x80\0\0\0\0";
     for (size_t step = 1; step <= sizeof bytes; step++) {
         struct tt_websocket socket = {0};
-        struct tt_websocket_piece piece;
+        struct tt_websocket_chunk chunk;
         TT_AUTO_BUF struct tt_buf text;
         int firsts = 0;
         int pings = 0;
@@ -34,14 +34,14 @@ static void messages_are_the_same_in_pieces_of_any_size(void **state)
         tt_buf_init(&text, 64);
         for (size_t at = 0; at < sizeof bytes - 1; at += step) {
             struct tt_str input = tt_str_head(tt_str(bytes + at, sizeof bytes - 1 - at), step);
-            while (tt_websocket_next(&socket, &input, &piece, &code)) {
-                if (piece.kind == TT_WEBSOCKET_PING) {
-                    assert_true(tt_str_eq_c(piece.bytes, "x"));
+            while (tt_websocket_next(&socket, &input, &chunk, &code)) {
+                if (chunk.kind == TT_WEBSOCKET_PING) {
+                    assert_true(tt_str_eq_c(chunk.bytes, "x"));
                     pings++;
                     continue;
                 }
-                firsts += piece.is_first;
-                tt_buf_str(&text, piece.bytes);
+                firsts += chunk.is_first;
+                tt_buf_str(&text, chunk.bytes);
             }
             assert_int_equal(code, TT_OK);
         }
@@ -51,7 +51,7 @@ static void messages_are_the_same_in_pieces_of_any_size(void **state)
     }
 }
 
-static void what_breaks_the_rules_is_told(void **state)
+static void protocol_violations_are_reported(void **state)
 {
     (void)state;
     static const struct tt_str frames[] = {
@@ -63,15 +63,15 @@ static void what_breaks_the_rules_is_told(void **state)
     };
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
         struct tt_websocket socket = {0};
-        struct tt_websocket_piece piece;
+        struct tt_websocket_chunk chunk;
         struct tt_str input = frames[i];
         int code = TT_OK;
-        assert_false(tt_websocket_next(&socket, &input, &piece, &code));
+        assert_false(tt_websocket_next(&socket, &input, &chunk, &code));
         assert_int_equal(code, TT_EPROTO);
     }
 }
 
-static void sizes_are_written_as_short_as_they_go(void **state)
+static void lengths_use_shortest_encoding(void **state)
 {
     (void)state;
     static char zeros[70000];
@@ -91,10 +91,10 @@ static void sizes_are_written_as_short_as_they_go(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_key_is_answered_as_in_the_standard),
-        cmocka_unit_test(messages_are_the_same_in_pieces_of_any_size),
-        cmocka_unit_test(what_breaks_the_rules_is_told),
-        cmocka_unit_test(sizes_are_written_as_short_as_they_go),
+        cmocka_unit_test(accept_key_matches_rfc_example),
+        cmocka_unit_test(messages_do_not_depend_on_chunk_size),
+        cmocka_unit_test(protocol_violations_are_reported),
+        cmocka_unit_test(lengths_use_shortest_encoding),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

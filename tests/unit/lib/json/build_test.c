@@ -8,16 +8,16 @@
 
 #include "lib/json/build.h"
 
-static void assert_text(yyjson_mut_val *value, const char *wanted)
+static void assert_text(yyjson_mut_val *value, const char *expected)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 4096);
     assert_non_null(value);
     tt_json_mut_write(&text, value);
-    assert_string_equal(text.ptr, wanted);
+    assert_string_equal(text.ptr, expected);
 }
 
-static void holes_are_filled_by_type_and_in_order(void **state)
+static void placeholders_are_filled_by_type_and_in_order(void **state)
 {
     (void)state;
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
@@ -32,7 +32,7 @@ static void holes_are_filled_by_type_and_in_order(void **state)
                 "{\"uid\":\"u\",\"controller\":true},\"x\"]},\"replicas\":-3}");
 }
 
-static void what_has_nothing_to_say_is_left_out_when_it_may(void **state)
+static void empty_optional_values_are_omitted(void **state)
 {
     (void)state;
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
@@ -44,7 +44,7 @@ static void what_has_nothing_to_say_is_left_out_when_it_may(void **state)
                 "{\"e\":\"\",\"f\":0,\"g.h/i\":7}");
 }
 
-static void a_full_arena_gives_nothing_however_deep(void **state)
+static void full_arena_yields_null_at_any_depth(void **state)
 {
     (void)state;
     TT_AUTO(tt_arena) arena = tt_arena_new(1024, 2048);
@@ -63,9 +63,9 @@ static void a_full_arena_gives_nothing_however_deep(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(holes_are_filled_by_type_and_in_order),
-        cmocka_unit_test(what_has_nothing_to_say_is_left_out_when_it_may),
-        cmocka_unit_test(a_full_arena_gives_nothing_however_deep),
+        cmocka_unit_test(placeholders_are_filled_by_type_and_in_order),
+        cmocka_unit_test(empty_optional_values_are_omitted),
+        cmocka_unit_test(full_arena_yields_null_at_any_depth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,7 +21,7 @@ static void assert_found(const char *part, const char *name, const char *value)
     assert_true(tt_str_eq_c(found, value));
 }
 
-static void a_string_is_found_in_its_part_only(void **state)
+static void string_is_found_only_in_its_parent(void **state)
 {
     (void)state;
     assert_found("spec", "node", "right");
@@ -32,7 +32,7 @@ static void a_string_is_found_in_its_part_only(void **state)
     assert_found("missing", "node", "");
 }
 
-static void members_are_told_apart(void **state)
+static void only_top_level_members_are_found(void **state)
 {
     (void)state;
     const struct tt_str names[] = {TT_STR("list"), TT_STR("z"), TT_STR("spec")};
@@ -58,10 +58,10 @@ static void the_text_of_a_value_is_found(void **state)
 static void assert_same_but_z(const char *a, const char *b, bool expected)
 {
     struct tt_str x = tt_str_c(a), y = tt_str_c(b), name = TT_STR("z");
-    assert_int_equal(tt_json_find_same_but(x, y, name), expected);
-    assert_int_equal(tt_json_find_same_but(y, x, name), expected);
+    assert_int_equal(tt_json_find_equal_except(x, y, name), expected);
+    assert_int_equal(tt_json_find_equal_except(y, x, name), expected);
     for (size_t size = 0; size < x.len; size++) { /* checks only for out-of-bounds reads */
-        (void)tt_json_find_same_but(tt_str_head(x, size), y, name);
+        (void)tt_json_find_equal_except(tt_str_head(x, size), y, name);
     }
 }
 
@@ -128,7 +128,7 @@ static void assert_each_value(yyjson_mut_doc *doc, yyjson_mut_val *object)
     tt_buf_fini(&expected);
 }
 
-static void whatever_a_text_holds_its_members_are_found(void **state)
+static void members_are_found_in_random_json(void **state)
 {
     struct tt_rng rng;
     (void)state;
@@ -144,7 +144,7 @@ static void whatever_a_text_holds_its_members_are_found(void **state)
     }
 }
 
-static void text_that_ends_early_has_nothing(void **state)
+static void truncated_text_is_not_overread(void **state)
 {
     (void)state;
     for (size_t size = 0; size < sizeof TEXT - 1; size++) {
@@ -166,12 +166,12 @@ static void text_that_ends_early_has_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_string_is_found_in_its_part_only),
-        cmocka_unit_test(members_are_told_apart),
+        cmocka_unit_test(string_is_found_only_in_its_parent),
+        cmocka_unit_test(only_top_level_members_are_found),
         cmocka_unit_test(the_text_of_a_value_is_found),
         cmocka_unit_test(one_member_may_differ),
-        cmocka_unit_test(whatever_a_text_holds_its_members_are_found),
-        cmocka_unit_test(text_that_ends_early_has_nothing),
+        cmocka_unit_test(members_are_found_in_random_json),
+        cmocka_unit_test(truncated_text_is_not_overread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,7 +35,7 @@ static int teardown(void **state)
 static yyjson_mut_val *parse(struct fixture *f, const char *text)
 {
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err);
+    int r = tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err);
     if (r < 0) {
         print_error("%s\n", tt_err_cause(&f->err));
     }
@@ -53,14 +53,14 @@ static void assert_text(struct fixture *f, yyjson_mut_val *val, const char *expe
     assert_string_equal(text, expected);
 }
 
-static int refused(struct fixture *f, struct tt_str text)
+static int try_parse(struct fixture *f, struct tt_str text)
 {
     yyjson_mut_doc *doc = NULL;
     tt_err_init(&f->err);
-    return tt_json_parse(f->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err);
+    return tt_json_parse(f->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err);
 }
 
-static void numbers_leave_as_they_came(void **state)
+static void numbers_round_trip_verbatim(void **state)
 {
     const char *text =
         "{\"a\":9007199254740993,\"b\":1e400,\"c\":-0.10,\"d\":[18446744073709551615]}";
@@ -87,13 +87,13 @@ static void stored_text_is_written_back_unchanged(void **state)
     assert_string_equal(copy, text);
 }
 
-static void bad_text_is_refused(void **state)
+static void invalid_json_is_rejected(void **state)
 {
     static const char *const bad[] = {
         "",          "{",    "{}x", "{\"a\":\"\xff\"}",     "\"\\ud800\"",
         "{\"a\" 1}", "[1,]", "nul", "{\"a\":\"b\\u0000c\"}"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        assert_int_equal(refused(*state, tt_str_c(bad[i])), TT_EBADREQUEST);
+        assert_int_equal(try_parse(*state, tt_str_c(bad[i])), TT_EBADREQUEST);
     }
 }
 
@@ -103,17 +103,17 @@ static void escaped_backslash_before_u0000_is_fine(void **state)
     assert_text(*state, parse(*state, text), text);
 }
 
-static void depth_bombs_are_refused_without_being_parsed(void **state)
+static void depth_bombs_are_rejected_before_parsing(void **state)
 {
     struct fixture *f = *state;
     enum { LEVELS = 1 << 20 };
     char *bomb = tt_xmalloc(LEVELS);
     memset(bomb, '[', LEVELS);
     size_t before = tt_arena_used(f->arena);
-    assert_int_equal(refused(f, tt_str(bomb, LEVELS)), TT_EBADREQUEST);
+    assert_int_equal(try_parse(f, tt_str(bomb, LEVELS)), TT_EBADREQUEST);
     static const char head[] = {'[', '"', ']', '\\', '"', '"', ','};
     memcpy(bomb, head, sizeof head); /* brackets in strings do not count */
-    assert_int_equal(refused(f, tt_str(bomb, LEVELS)), TT_EBADREQUEST);
+    assert_int_equal(try_parse(f, tt_str(bomb, LEVELS)), TT_EBADREQUEST);
     assert_true(tt_arena_used(f->arena) - before < 4096);
     tt_free(bomb);
 }
@@ -123,8 +123,8 @@ static void sixty_four_levels_pass_and_one_more_does_not(void **state)
     char text[200];
     memset(text, '[', 65);
     memset(text + 65, ']', 65);
-    assert_int_equal(refused(*state, tt_str(text, 130)), TT_EBADREQUEST);
-    assert_int_equal(refused(*state, tt_str(text + 1, 128)), TT_OK);
+    assert_int_equal(try_parse(*state, tt_str(text, 130)), TT_EBADREQUEST);
+    assert_int_equal(try_parse(*state, tt_str(text + 1, 128)), TT_OK);
 }
 
 static void wide_documents_with_brackets_in_strings_pass(void **state)
@@ -136,21 +136,21 @@ static void wide_documents_with_brackets_in_strings_pass(void **state)
         tt_buf_c(&buf, "{\"k\":\"[[{\\\"\"},");
     }
     tt_buf_c(&buf, "1]");
-    assert_int_equal(refused(*state, tt_buf_view(&buf)), TT_OK);
+    assert_int_equal(try_parse(*state, tt_buf_view(&buf)), TT_OK);
     tt_buf_fini(&buf);
 }
 
-static void duplicates_are_refused_with_their_path(void **state)
+static void duplicates_are_rejected_with_their_path(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(refused(f, TT_STR("{\"a\":{\"b\":[{\"c\":1,\"d\":2,\"c\":3}]}}")),
+    assert_int_equal(try_parse(f, TT_STR("{\"a\":{\"b\":[{\"c\":1,\"d\":2,\"c\":3}]}}")),
                      TT_EBADREQUEST);
     assert_string_equal(tt_err_cause(&f->err), "duplicate field \"a.b[0].c\"");
 }
 
 static void an_escape_does_not_hide_a_duplicate(void **state)
 {
-    assert_int_equal(refused(*state, TT_STR("{\"A\":1,\"\\u0041\":2}")), TT_EBADREQUEST);
+    assert_int_equal(try_parse(*state, TT_STR("{\"A\":1,\"\\u0041\":2}")), TT_EBADREQUEST);
 }
 
 static void reported_duplicates_keep_the_last(void **state)
@@ -196,7 +196,7 @@ static void a_full_arena_is_an_error_not_a_crash(void **state)
     }
     tt_buf_c(&buf, "]");
     yyjson_mut_doc *doc = NULL;
-    int r = tt_json_parse(small, tt_buf_view(&buf), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err);
+    int r = tt_json_parse(small, tt_buf_view(&buf), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err);
     tt_buf_fini(&buf);
     tt_arena_free(small);
     assert_int_equal(r, TT_ETOOLARGE);
@@ -244,12 +244,12 @@ static void an_escaped_backslash_does_not_hide_the_end_of_a_string(void **state)
     char text[200] = "[\"\\\\\",";
     memset(text + 6, '[', 64);
     memset(text + 70, ']', 65);
-    assert_int_equal(refused(*state, tt_str_c(text)), TT_EBADREQUEST);
+    assert_int_equal(try_parse(*state, tt_str_c(text)), TT_EBADREQUEST);
     text[69] = text[70] = ' ';
-    assert_int_equal(refused(*state, tt_str_c(text)), TT_OK);
+    assert_int_equal(try_parse(*state, tt_str_c(text)), TT_OK);
 }
 
-static void strict_reading_refuses_duplicates_with_their_path(void **state)
+static void strict_read_rejects_duplicates_with_their_path(void **state)
 {
     struct fixture *f = *state;
     yyjson_doc *doc = NULL;
@@ -261,7 +261,7 @@ static void strict_reading_refuses_duplicates_with_their_path(void **state)
     assert_int_equal(tt_json_get_i64(yyjson_doc_get_root(doc), "a.a", 0), 1);
 }
 
-static void a_value_is_within_what_says_more_and_the_same_as_what_does_not(void **state)
+static void subset_and_equality_are_distinguished(void **state)
 {
     static const struct {
         const char *val, *read; /* JSON */
@@ -289,43 +289,43 @@ static void a_value_is_within_what_says_more_and_the_same_as_what_does_not(void 
 }
 
 /* Tries every subset of items to remove. */
-static void removing_items_on_the_way_skips_none(void **state)
+static void removal_during_iteration_skips_no_item(void **state)
 {
     struct fixture *f = *state;
-    for (unsigned gone = 0; gone < 16; gone++) {
-        yyjson_mut_val *list = parse(f, "[0,1,2,3]"), *stay = parse(f, "[0,1,2,3]"), *item;
+    for (unsigned removed = 0; removed < 16; removed++) {
+        yyjson_mut_val *list = parse(f, "[0,1,2,3]"), *expected = parse(f, "[0,1,2,3]"), *item;
         yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
         int64_t number = -1, count = 0;
         for (; (item = yyjson_mut_arr_iter_next(&items)) != NULL; count++) {
             assert_true(tt_json_mut_to_i64(item, &number));
             assert_int_equal(number, count);
-            if (gone >> number & 1) {
+            if (removed >> number & 1) {
                 tt_json_remove_item(&items);
             }
         }
         for (size_t i = 4; i-- > 0;) {
-            assert_true(!(gone >> i & 1) || yyjson_mut_arr_remove(stay, i) != NULL);
+            assert_true(!(removed >> i & 1) || yyjson_mut_arr_remove(expected, i) != NULL);
         }
         assert_int_equal(count, 4);
-        assert_true(tt_json_equal(list, stay));
+        assert_true(tt_json_equal(list, expected));
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(numbers_leave_as_they_came, setup, teardown),
+        cmocka_unit_test_setup_teardown(numbers_round_trip_verbatim, setup, teardown),
         cmocka_unit_test_setup_teardown(strings_are_escaped_where_needed, setup, teardown),
         cmocka_unit_test_setup_teardown(stored_text_is_written_back_unchanged, setup, teardown),
-        cmocka_unit_test_setup_teardown(bad_text_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_json_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(escaped_backslash_before_u0000_is_fine, setup, teardown),
-        cmocka_unit_test_setup_teardown(depth_bombs_are_refused_without_being_parsed, setup,
+        cmocka_unit_test_setup_teardown(depth_bombs_are_rejected_before_parsing, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(sixty_four_levels_pass_and_one_more_does_not, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(wide_documents_with_brackets_in_strings_pass, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(duplicates_are_refused_with_their_path, setup, teardown),
+        cmocka_unit_test_setup_teardown(duplicates_are_rejected_with_their_path, setup, teardown),
         cmocka_unit_test_setup_teardown(an_escape_does_not_hide_a_duplicate, setup, teardown),
         cmocka_unit_test_setup_teardown(reported_duplicates_keep_the_last, setup, teardown),
         cmocka_unit_test_setup_teardown(large_objects_keep_the_last_duplicate_too, setup, teardown),
@@ -336,11 +336,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(copies_are_independent, setup, teardown),
         cmocka_unit_test_setup_teardown(an_escaped_backslash_does_not_hide_the_end_of_a_string,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(strict_reading_refuses_duplicates_with_their_path, setup,
+        cmocka_unit_test_setup_teardown(strict_read_rejects_duplicates_with_their_path, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(
-            a_value_is_within_what_says_more_and_the_same_as_what_does_not, setup, teardown),
-        cmocka_unit_test_setup_teardown(removing_items_on_the_way_skips_none, setup, teardown),
+            subset_and_equality_are_distinguished, setup, teardown),
+        cmocka_unit_test_setup_teardown(removal_during_iteration_skips_no_item, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,7 +81,7 @@ static void few_members_are_merged(void **state)
     }
 }
 
-static void many_members_are_merged_as_few_are(void **state)
+static void many_members_are_merged(void **state)
 {
     (void)state;
     assert_merges(100);
@@ -92,7 +92,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(few_members_are_merged),
-        cmocka_unit_test(many_members_are_merged_as_few_are),
+        cmocka_unit_test(many_members_are_merged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@
 
 enum { ROUNDS = 300, PATH_SIZE_MAX = 1000, VALUES_MAX = 4000 };
 
-struct place {
+struct location {
     char path[PATH_SIZE_MAX];
     yyjson_mut_val *val;
 };
@@ -19,11 +19,11 @@ struct world {
     struct tt_rng rng;
     struct tt_arena *arena;
     yyjson_mut_doc *doc;
-    struct place *places; /* every value except the root */
+    struct location *locations; /* every value except the root */
     size_t count;
 };
 
-static yyjson_mut_val *grow(struct world *w, int depth)
+static yyjson_mut_val *random_value(struct world *w, int depth)
 {
     size_t kids = (size_t)tt_rng_below(&w->rng, 5);
     uint64_t kind = tt_rng_below(&w->rng, depth > 0 ? 5 : 3);
@@ -35,14 +35,14 @@ static yyjson_mut_val *grow(struct world *w, int depth)
     yyjson_mut_val *val = kind == 3 ? yyjson_mut_arr(w->doc) : yyjson_mut_obj(w->doc);
     for (size_t i = 0; i < kids; i++) {
         static const char *const names[] = {"a", "b c", "d'e", "ä", "Two"};
-        yyjson_mut_val *kid = grow(w, depth - 1);
+        yyjson_mut_val *kid = random_value(w, depth - 1);
         assert_true(kind == 3 ? yyjson_mut_arr_append(val, kid)
                               : yyjson_mut_obj_add_val(w->doc, val, names[i], kid));
     }
     return val;
 }
 
-static void note(struct world *w, const char *path, yyjson_mut_val *val);
+static void record_value(struct world *w, const char *path, yyjson_mut_val *val);
 
 /* Records every value below `val` together with its path. */
 static void walk(struct world *w, const char *path, yyjson_mut_val *val)
@@ -53,20 +53,20 @@ static void walk(struct world *w, const char *path, yyjson_mut_val *val)
     yyjson_mut_arr_foreach(val, i, count, kid)
     {
         (void)snprintf(below, sizeof below, "%s[%zu]", path, i);
-        note(w, below, kid);
+        record_value(w, below, kid);
     }
     yyjson_mut_obj_foreach(val, i, count, key, kid)
     {
         (void)snprintf(below, sizeof below, "%s[\"%s\"]", path, yyjson_mut_get_str(key));
-        note(w, below, kid);
+        record_value(w, below, kid);
     }
 }
 
-static void note(struct world *w, const char *path, yyjson_mut_val *val)
+static void record_value(struct world *w, const char *path, yyjson_mut_val *val)
 {
     assert_true(w->count < VALUES_MAX);
-    (void)snprintf(w->places[w->count].path, PATH_SIZE_MAX, "%s", path);
-    w->places[w->count++].val = val;
+    (void)snprintf(w->locations[w->count].path, PATH_SIZE_MAX, "%s", path);
+    w->locations[w->count++].val = val;
     walk(w, path, val);
 }
 
@@ -75,7 +75,7 @@ static yyjson_mut_val *begin(struct world *w)
     w->arena = tt_arena_new(1 << 16, 64 << 20);
     w->doc = tt_json_new(w->arena);
     w->count = 0;
-    yyjson_mut_val *root = grow(w, 4);
+    yyjson_mut_val *root = random_value(w, 4);
     walk(w, "", root);
     return root;
 }
@@ -89,23 +89,23 @@ static const struct tt_json_path *parse(struct world *w, const char *text)
     return path;
 }
 
-static void check_place(struct world *w, yyjson_mut_val *root, size_t i)
+static void check_location(struct world *w, yyjson_mut_val *root, size_t i)
 {
-    const struct tt_json_path *path = parse(w, w->places[i].path);
+    const struct tt_json_path *path = parse(w, w->locations[i].path);
     yyjson_mut_val *changed, *mark = yyjson_mut_str(w->doc, "new");
     assert_true(tt_json_path_is_reference(path));
-    assert_ptr_equal(tt_json_path_get(path, root), w->places[i].val);
+    assert_ptr_equal(tt_json_path_get(path, root), w->locations[i].val);
     assert_int_equal(tt_json_path_put(w->doc, path, root, mark, &changed, NULL), TT_OK);
     for (size_t k = 0; k < w->count; k++) {
-        yyjson_mut_val *now = tt_json_path_get(parse(w, w->places[k].path), changed);
+        yyjson_mut_val *now = tt_json_path_get(parse(w, w->locations[k].path), changed);
         bool is_above =
-            strncmp(w->places[i].path, w->places[k].path, strlen(w->places[k].path)) == 0;
+            strncmp(w->locations[i].path, w->locations[k].path, strlen(w->locations[k].path)) == 0;
         bool is_below =
-            strncmp(w->places[k].path, w->places[i].path, strlen(w->places[i].path)) == 0;
+            strncmp(w->locations[k].path, w->locations[i].path, strlen(w->locations[i].path)) == 0;
         if (k == i) {
             assert_true(tt_json_equal(now, mark));
         } else if (!is_above && !is_below) {
-            assert_true(tt_json_equal(now, w->places[k].val));
+            assert_true(tt_json_equal(now, w->locations[k].val));
         }
     }
 }
@@ -115,23 +115,23 @@ static void a_value_is_found_and_replaced_at_its_own_path(void **state)
     struct world w;
     (void)state;
     tt_rng_seed(&w.rng, test_seed("a_value_is_found_and_replaced_at_its_own_path"));
-    w.places = tt_xcalloc(VALUES_MAX, sizeof *w.places);
+    w.locations = tt_xcalloc(VALUES_MAX, sizeof *w.locations);
     for (int round = 0; round < ROUNDS; round++) {
         yyjson_mut_val *root = begin(&w);
         if (w.count > 0) {
-            check_place(&w, root, (size_t)tt_rng_below(&w.rng, w.count));
+            check_location(&w, root, (size_t)tt_rng_below(&w.rng, w.count));
         }
         tt_arena_free(w.arena);
     }
-    tt_free(w.places);
+    tt_free(w.locations);
 }
 
-static void everything_below_is_found_once_or_the_budget_ends_it(void **state)
+static void recursive_descent_finds_each_value_once(void **state)
 {
     struct world w;
     (void)state;
     tt_rng_seed(&w.rng, test_seed("everything_below_is_found_once_or_the_budget_ends_it"));
-    w.places = tt_xcalloc(VALUES_MAX, sizeof *w.places);
+    w.locations = tt_xcalloc(VALUES_MAX, sizeof *w.locations);
     for (int round = 0; round < ROUNDS; round++) {
         yyjson_mut_val *root = begin(&w);
         const struct tt_json_path *all = parse(&w, "..*");
@@ -142,7 +142,7 @@ static void everything_below_is_found_once_or_the_budget_ends_it(void **state)
         for (size_t i = 0; i < w.count; i++) {
             size_t times = 0;
             for (size_t k = 0; k < found.count; k++) {
-                times += found.items[k] == w.places[i].val;
+                times += found.items[k] == w.locations[i].val;
             }
             assert_int_equal(times, 1);
         }
@@ -152,14 +152,14 @@ static void everything_below_is_found_once_or_the_budget_ends_it(void **state)
         }
         tt_arena_free(w.arena);
     }
-    tt_free(w.places);
+    tt_free(w.locations);
 }
 
 int main(void)
 {
     const struct CMUnitTest cases[] = {
         cmocka_unit_test(a_value_is_found_and_replaced_at_its_own_path),
-        cmocka_unit_test(everything_below_is_found_once_or_the_budget_ends_it),
+        cmocka_unit_test(recursive_descent_finds_each_value_once),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

@@ -23,7 +23,7 @@ static int setup(void **state)
 {
     struct fixture *f = TT_NEW(struct fixture);
     f->arena = tt_arena_new(4096, 32 << 20);
-    int r = tt_json_parse(f->arena, TT_STR(shop), TT_JSON_DUPLICATES_REFUSE, NULL, &f->doc, NULL);
+    int r = tt_json_parse(f->arena, TT_STR(shop), TT_JSON_DUPLICATES_REJECT, NULL, &f->doc, NULL);
     f->root = yyjson_mut_doc_get_root(f->doc);
     *state = f;
     return r;
@@ -37,7 +37,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void assert_json(yyjson_mut_val *val, const char *wanted)
+static void assert_json(yyjson_mut_val *val, const char *expected)
 {
     char text[2048];
     struct tt_buf buf;
@@ -45,10 +45,10 @@ static void assert_json(yyjson_mut_val *val, const char *wanted)
     tt_json_mut_write(&buf, val);
     (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(tt_buf_view(&buf)));
     tt_buf_fini(&buf);
-    assert_string_equal(text, wanted);
+    assert_string_equal(text, expected);
 }
 
-static void assert_finds(struct fixture *f, const char *text, const char *wanted)
+static void assert_finds(struct fixture *f, const char *text, const char *expected)
 {
     const struct tt_json_path *path = NULL;
     struct tt_json_found found;
@@ -59,10 +59,10 @@ static void assert_finds(struct fixture *f, const char *text, const char *wanted
     for (size_t i = 0; i < found.count; i++) {
         assert_true(yyjson_mut_arr_append(list, tt_json_share(f->doc, found.items[i])));
     }
-    assert_json(list, wanted);
+    assert_json(list, expected);
 }
 
-static void paths_lead_to_all_their_values(void **state)
+static void paths_select_all_matching_values(void **state)
 {
     struct fixture *f = *state;
     assert_finds(f, ".shop.books[*].title", "[\"A\",\"B\",\"C\"]");
@@ -94,7 +94,7 @@ static void filters_choose_values(void **state)
     assert_finds(f, ".shop.books[?(@.title < 5)]", "[]");
 }
 
-static void mistakes_are_told_with_their_place(void **state)
+static void syntax_errors_report_their_position(void **state)
 {
     struct fixture *f = *state;
     static const char *const bad[] = {
@@ -113,7 +113,7 @@ static void mistakes_are_told_with_their_place(void **state)
     }
 }
 
-static void what_leads_to_many_values_costs(void **state)
+static void expensive_paths_are_rejected(void **state)
 {
     struct fixture *f = *state;
     const struct tt_json_path *path = NULL;
@@ -129,13 +129,13 @@ static void what_leads_to_many_values_costs(void **state)
                      TT_EBADREQUEST);
 }
 
-static void assert_puts(struct fixture *f, const char *text, int code, const char *wanted)
+static void assert_puts(struct fixture *f, const char *text, int code, const char *expected)
 {
     const struct tt_json_path *path = NULL;
     yyjson_mut_val *root = NULL;
     yyjson_mut_doc *doc = NULL;
     assert_int_equal(tt_json_parse(f->arena, TT_STR("{\"a\":{\"b\":1},\"l\":[1,2]}"),
-                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                                   TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
                      TT_OK);
     yyjson_mut_val *before = yyjson_mut_doc_get_root(doc);
     assert_int_equal(tt_json_path_parse(f->arena, tt_str_c(text), &path, NULL), TT_OK);
@@ -143,7 +143,7 @@ static void assert_puts(struct fixture *f, const char *text, int code, const cha
     int r = tt_json_path_put(doc, path, before, yyjson_mut_str(doc, "new"), &root, NULL);
     assert_int_equal(r, code);
     if (code == TT_OK) {
-        assert_json(root, wanted);
+        assert_json(root, expected);
     }
     assert_json(before, "{\"a\":{\"b\":1},\"l\":[1,2]}"); /* the original is unchanged */
 }
@@ -168,10 +168,10 @@ static void references_place_a_value_into_a_copy(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(paths_lead_to_all_their_values, setup, teardown),
+        cmocka_unit_test_setup_teardown(paths_select_all_matching_values, setup, teardown),
         cmocka_unit_test_setup_teardown(filters_choose_values, setup, teardown),
-        cmocka_unit_test_setup_teardown(mistakes_are_told_with_their_place, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_leads_to_many_values_costs, setup, teardown),
+        cmocka_unit_test_setup_teardown(syntax_errors_report_their_position, setup, teardown),
+        cmocka_unit_test_setup_teardown(expensive_paths_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(references_place_a_value_into_a_copy, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

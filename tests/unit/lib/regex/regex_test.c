@@ -10,12 +10,12 @@
 
 enum { WORK = 1 << 20 };
 
-static int make(struct tt_arena *arena, const char *text, struct tt_pattern **ret)
+static int compile(struct tt_arena *arena, const char *text, struct tt_regex **ret)
 {
-    return tt_pattern_new(arena, tt_str_c(text), ret, NULL);
+    return tt_regex_new(arena, tt_str_c(text), ret, NULL);
 }
 
-static void texts_match_as_re2_has_it(void **state)
+static void matching_follows_re2(void **state)
 {
     static const struct {
         const char *pattern, *text;
@@ -58,17 +58,17 @@ static void texts_match_as_re2_has_it(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
-        struct tt_pattern *pattern = NULL;
+        struct tt_regex *pattern = NULL;
         uint64_t work = WORK;
-        assert_int_equal(make(arena, cases[i].pattern, &pattern), TT_OK);
-        if (tt_pattern_matches(pattern, tt_str_c(cases[i].text), &work) != cases[i].matches) {
+        assert_int_equal(compile(arena, cases[i].pattern, &pattern), TT_OK);
+        if (tt_regex_matches(pattern, tt_str_c(cases[i].text), &work) != cases[i].matches) {
             fail_msg("%s and \"%s\"", cases[i].pattern, cases[i].text);
         }
         assert_true(work > 0);
     }
 }
 
-static void what_is_not_understood_is_refused(void **state)
+static void unsupported_syntax_is_rejected(void **state)
 {
     static const char *const cases[] = {
         "(",
@@ -94,8 +94,8 @@ static void what_is_not_understood_is_refused(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
-        struct tt_pattern *pattern = NULL;
-        if (make(arena, cases[i], &pattern) == TT_OK) {
+        struct tt_regex *pattern = NULL;
+        if (compile(arena, cases[i], &pattern) == TT_OK) {
             fail_msg("%s is taken", cases[i]);
         }
     }
@@ -114,32 +114,32 @@ static void hostile_patterns_take_little_work(void **state)
     text[sizeof text - 1] = '\0';
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
-        struct tt_pattern *pattern = NULL;
+        struct tt_regex *pattern = NULL;
         uint64_t work = WORK;
-        assert_int_equal(make(arena, cases[i], &pattern), TT_OK);
-        assert_false(tt_pattern_matches(pattern, tt_str_c(text), &work));
+        assert_int_equal(compile(arena, cases[i], &pattern), TT_OK);
+        assert_false(tt_regex_matches(pattern, tt_str_c(text), &work));
         assert_true(work > WORK / 2);
     }
 }
 
-static void work_that_runs_out_ends_the_match(void **state)
+static void exhausted_budget_ends_the_match(void **state)
 {
     (void)state;
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 8 << 20);
-    struct tt_pattern *pattern = NULL;
+    struct tt_regex *pattern = NULL;
     uint64_t work = 1000;
-    assert_int_equal(make(arena, "(a?){900}b", &pattern), TT_OK);
-    assert_false(tt_pattern_matches(pattern, TT_STR("aaaaaaaaaaaaaaaaaaaab"), &work));
+    assert_int_equal(compile(arena, "(a?){900}b", &pattern), TT_OK);
+    assert_false(tt_regex_matches(pattern, TT_STR("aaaaaaaaaaaaaaaaaaaab"), &work));
     assert_int_equal(work, 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(texts_match_as_re2_has_it),
-        cmocka_unit_test(what_is_not_understood_is_refused),
+        cmocka_unit_test(matching_follows_re2),
+        cmocka_unit_test(unsupported_syntax_is_rejected),
         cmocka_unit_test(hostile_patterns_take_little_work),
-        cmocka_unit_test(work_that_runs_out_ends_the_match),
+        cmocka_unit_test(exhausted_budget_ends_the_match),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

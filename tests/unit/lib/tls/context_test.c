@@ -32,10 +32,10 @@ static bool pair_has_echo(void *ctx)
 
 /* Opens a connection, echoes one message and closes it cleanly. Stores the serial number of the
  * server's certificate. */
-static void talk(struct world *world, char ret_server_serial[64])
+static void round_trip(struct world *world, char ret_server_serial[64])
 {
     struct pair pair;
-    pair_connect(&pair, &world->door, world->client_tls, "spiffe://test/server/s1");
+    pair_connect(&pair, &world->acceptor, world->client_tls, "spiffe://test/server/s1");
     pair.server.echo = true;
     assert_int_equal(tt_tls_stream_write(pair.client.stream, TT_STR("ping")), 0);
     if (!fixture_turn_until(&world->fixture, pair_has_echo, &pair)) {
@@ -52,18 +52,18 @@ static void reload_without_change_does_nothing(void **state)
     reload(world->server_tls, false);
 }
 
-static void new_connections_get_the_newest_certificate_and_old_ones_stay(void **state)
+static void reload_affects_only_new_connections(void **state)
 {
     struct world *world = *state;
     struct pair old;
     char before[64];
     char after[64];
-    talk(world, before);
-    pair_connect(&old, &world->door, world->client_tls, NULL);
+    round_trip(world, before);
+    pair_connect(&old, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &old));
     issue_server(world, world->fixture.ca);
     reload(world->server_tls, true);
-    talk(world, after);
+    round_trip(world, after);
     assert_string_not_equal(before, after);
     old.server.echo = true;
     assert_int_equal(tt_tls_stream_write(old.client.stream, TT_STR("still here")), 0);
@@ -79,13 +79,13 @@ static void bad_files_keep_the_old_material(void **state)
     char before[64];
     char after[64];
     bool changed = false;
-    talk(world, before);
+    round_trip(world, before);
     (void)fixture_path(&world->fixture, "server.key", path);
     TT_AUTO_BUF struct tt_buf key = {0};
     assert_int_equal(tt_file_read(path, 4096, &key, NULL), 0);
     assert_int_equal(tt_file_write_atomic(path, TT_STR("not a key"), 0600, NULL), 0);
     assert_int_equal(tt_tls_context_reload(world->server_tls, &changed, NULL), TT_ETLS);
-    talk(world, after);
+    round_trip(world, after);
     assert_string_equal(before, after);
     issue_user(world, world->fixture.ca); /* a key that does not match the certificate */
     TT_AUTO_BUF struct tt_buf other = {0};
@@ -96,11 +96,11 @@ static void bad_files_keep_the_old_material(void **state)
     assert_int_equal(tt_tls_context_reload(world->server_tls, &changed, NULL), TT_ETLS);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(tt_tls_context_reload(world->server_tls, &changed, NULL), TT_ENOTFOUND);
-    talk(world, after);
+    round_trip(world, after);
     assert_string_equal(before, after);
     assert_int_equal(tt_file_write_atomic(path, tt_buf_view(&key), 0600, NULL), 0);
     reload(world->server_tls, true);
-    talk(world, after);
+    round_trip(world, after);
 }
 
 static void trust(struct world *world, const struct tt_pki_ca *a, const struct tt_pki_ca *b)
@@ -120,23 +120,23 @@ static void trust(struct world *world, const struct tt_pki_ca *a, const struct t
 }
 
 /* With two CAs of the same name, the expiry is that of the CA that issued the certificate. */
-static void it_is_known_when_the_certificate_and_its_authority_end(void **state)
+static void certificate_and_ca_expiry_are_reported(void **state)
 {
     enum { SHORT_S = 3600 * 24 * 40, LONG_S = TT_PKI_CA_VALIDITY_S_DEFAULT };
     struct world *world = *state;
-    TT_AUTO(tt_pki_ca) brief = NULL;
+    TT_AUTO(tt_pki_ca) short_lived = NULL;
     uint64_t now_ms = tt_clock_wall_ms(tt_clock_real());
     uint64_t end_s = 0;
-    uint64_t authority_end_s = 0;
-    assert_int_equal(tt_pki_ca_new("test", now_ms, SHORT_S, &brief, NULL), 0);
-    trust(world, brief, world->fixture.ca);
-    tt_tls_context_ends(world->server_tls, &end_s, &authority_end_s);
+    uint64_t ca_end_s = 0;
+    assert_int_equal(tt_pki_ca_new("test", now_ms, SHORT_S, &short_lived, NULL), 0);
+    trust(world, short_lived, world->fixture.ca);
+    tt_tls_context_expiry(world->server_tls, &end_s, &ca_end_s);
     assert_true(end_s > now_ms / 1000 && end_s <= now_ms / 1000 + TT_PKI_VALIDITY_S_DEFAULT);
-    assert_true(authority_end_s > now_ms / 1000 + LONG_S / 2);
-    issue_server(world, brief);
+    assert_true(ca_end_s > now_ms / 1000 + LONG_S / 2);
+    issue_server(world, short_lived);
     reload(world->server_tls, true);
-    tt_tls_context_ends(world->server_tls, &end_s, &authority_end_s);
-    assert_true(authority_end_s > end_s && authority_end_s < now_ms / 1000 + 2 * SHORT_S);
+    tt_tls_context_expiry(world->server_tls, &end_s, &ca_end_s);
+    assert_true(ca_end_s > end_s && ca_end_s < now_ms / 1000 + 2 * SHORT_S);
     issue_server(world, world->fixture.ca);
     trust(world, world->fixture.ca, world->fixture.ca);
 }
@@ -146,13 +146,13 @@ static void it_is_known_when_the_certificate_and_its_authority_end(void **state)
  * throughout. */
 static void a_ca_is_rotated_under_load_without_an_error(void **state)
 {
-    enum { STEPS = 5, TALKS = 20 };
+    enum { STEPS = 5, ROUND_TRIPS = 20 };
     struct world *world = *state;
     struct pair long_lived;
     struct tt_pki_ca *fresh = NULL;
     char serial[64];
     assert_int_equal(tt_pki_ca_new("test", tt_clock_wall_ms(tt_clock_real()), 0, &fresh, NULL), 0);
-    pair_connect(&long_lived, &world->door, world->client_tls, NULL);
+    pair_connect(&long_lived, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &long_lived));
     long_lived.server.echo = true;
     for (int step = 0; step < STEPS; step++) {
@@ -167,8 +167,8 @@ static void a_ca_is_rotated_under_load_without_an_error(void **state)
         } else if (step == 4) {
             trust(world, fresh, fresh);
         }
-        for (int i = 0; i < TALKS; i++) {
-            talk(world, serial);
+        for (int i = 0; i < ROUND_TRIPS; i++) {
+            round_trip(world, serial);
         }
         long_lived.client.received_size = 0;
         assert_int_equal(tt_tls_stream_write(long_lived.client.stream, TT_STR("on")), 0);
@@ -180,12 +180,12 @@ static void a_ca_is_rotated_under_load_without_an_error(void **state)
     tt_pki_ca_free(fresh);
 }
 
-static void a_revoked_certificate_cannot_connect_until_it_is_taken_back(void **state)
+static void revoked_certificate_is_rejected_until_reinstated(void **state)
 {
     struct world *world = *state;
     struct pair pair;
     char serial[64];
-    pair_connect(&pair, &world->door, world->client_tls, NULL);
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     struct tt_peer_identity peer = pair.server.peer;
     pair_close(&pair);
@@ -196,11 +196,11 @@ static void a_revoked_certificate_cannot_connect_until_it_is_taken_back(void **s
     struct tt_peer_identity other = peer;
     memcpy(other.serial, "00fe", sizeof "00fe");
     assert_false(tt_tls_context_is_revoked(world->server_tls, &other));
-    pair_connect(&pair, &world->door, world->client_tls, NULL);
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
     assert_false(pair.server.opened);
     tt_tls_context_revoke(world->server_tls, "", NULL, 0);
-    talk(world, serial);
+    round_trip(world, serial);
 }
 
 static void issue_at(struct world *world, uint64_t revision)
@@ -213,21 +213,21 @@ static void issue_at(struct world *world, uint64_t revision)
     reload(world->client_tls, true);
 }
 
-static void an_identity_is_out_until_it_has_a_certificate_issued_since(void **state)
+static void revoked_identity_needs_newer_certificate(void **state)
 {
     struct world *world = *state;
     struct pair pair;
     char serial[64];
     const struct tt_revocation revoked = {.id = TT_STR("user.alice"), .revision = 7};
     issue_at(world, 5);
-    talk(world, serial);
+    round_trip(world, serial);
     tt_tls_context_revoke(world->server_tls, "c1", &revoked, 1);
     issue_at(world, 6); /* renewed, but before the revocation */
-    pair_connect(&pair, &world->door, world->client_tls, NULL);
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
     assert_false(pair.server.opened);
     issue_at(world, 7);
-    talk(world, serial);
+    round_trip(world, serial);
     tt_tls_context_revoke(world->server_tls, "", NULL, 0);
 }
 
@@ -245,18 +245,18 @@ static void a_joining_client_trusts_the_pinned_ca_only(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    struct door door;
+    struct acceptor acceptor;
     char pin[TT_PKI_FINGERPRINT_SIZE];
     char paths[3][FIXTURE_PATH_SIZE];
     struct tt_tls_config config = fixture_config(true, paths, &world->fixture, "server");
     struct tt_tls_context *open_tls = NULL;
     config.client_auth = TT_TLS_CLIENT_OPTIONAL;
     assert_int_equal(tt_tls_context_new(&config, &open_tls, NULL), 0);
-    door_open(&door, &world->fixture, open_tls);
+    acceptor_open(&acceptor, &world->fixture, open_tls);
 
     assert_int_equal(tt_pki_ca_fingerprint(world->fixture.ca, pin, NULL), 0);
     struct tt_tls_context *right = pinned_context(pin);
-    pair_connect(&pair, &door, right, "127.0.0.1");
+    pair_connect(&pair, &acceptor, right, "127.0.0.1");
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_int_equal(pair.server.peer.role, TT_IDENTITY_NONE); /* no certificate */
     assert_int_equal(pair.client.peer.role, TT_IDENTITY_SERVER);
@@ -264,21 +264,21 @@ static void a_joining_client_trusts_the_pinned_ca_only(void **state)
 
     pin[0] = pin[0] == '0' ? '1' : '0';
     struct tt_tls_context *wrong = pinned_context(pin);
-    pair_connect(&pair, &door, wrong, NULL);
+    pair_connect(&pair, &acceptor, wrong, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
     assert_false(pair.client.opened);
 
-    pair_connect(&pair, &door, world->client_tls, NULL); /* a certificate authenticates the client */
+    pair_connect(&pair, &acceptor, world->client_tls, NULL); /* a certificate authenticates the client */
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_int_equal(pair.server.peer.role, TT_IDENTITY_USER);
     pair_close(&pair);
-    door_close(&door);
+    acceptor_close(&acceptor);
     tt_tls_context_unref(right);
     tt_tls_context_unref(wrong);
     tt_tls_context_unref(open_tls);
 }
 
-static void incomplete_configurations_are_refused(void **state)
+static void incomplete_configurations_are_rejected(void **state)
 {
     struct world *world = *state;
     char paths[3][FIXTURE_PATH_SIZE];
@@ -304,13 +304,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reload_without_change_does_nothing),
-        cmocka_unit_test(new_connections_get_the_newest_certificate_and_old_ones_stay),
+        cmocka_unit_test(reload_affects_only_new_connections),
         cmocka_unit_test(bad_files_keep_the_old_material),
-        cmocka_unit_test(a_revoked_certificate_cannot_connect_until_it_is_taken_back),
-        cmocka_unit_test(an_identity_is_out_until_it_has_a_certificate_issued_since),
+        cmocka_unit_test(revoked_certificate_is_rejected_until_reinstated),
+        cmocka_unit_test(revoked_identity_needs_newer_certificate),
         cmocka_unit_test(a_joining_client_trusts_the_pinned_ca_only),
-        cmocka_unit_test(incomplete_configurations_are_refused),
-        cmocka_unit_test(it_is_known_when_the_certificate_and_its_authority_end),
+        cmocka_unit_test(incomplete_configurations_are_rejected),
+        cmocka_unit_test(certificate_and_ca_expiry_are_reported),
         cmocka_unit_test(a_ca_is_rotated_under_load_without_an_error), /* last: it changes the CA */
     };
     return cmocka_run_group_tests(tests, world_up, world_down);

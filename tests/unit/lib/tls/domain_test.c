@@ -2,7 +2,7 @@
 #include "lib/tls/pki_internal.h"
 #include "tests/unit/lib/tls/world.h"
 
-static struct tt_pki_ca *authority(const char *cluster)
+static struct tt_pki_ca *new_ca(const char *cluster)
 {
     struct tt_pki_ca *ca = NULL;
     assert_int_equal(tt_pki_ca_new(cluster, tt_clock_wall_ms(tt_clock_real()), 0, &ca, NULL), 0);
@@ -38,7 +38,7 @@ static void issue_user(struct world *world, const struct tt_pki_ca *ca)
 
 /* Reports whether the server accepts guest.crt. The client pins the CA, so it does not check the
  * server's trust domain. */
-static bool guest_gets_in(struct world *world, struct pair *pair)
+static bool server_accepts_guest(struct world *world, struct pair *pair)
 {
     char pin[TT_PKI_FINGERPRINT_SIZE];
     char paths[3][FIXTURE_PATH_SIZE];
@@ -48,7 +48,7 @@ static bool guest_gets_in(struct world *world, struct pair *pair)
     config.ca_path = NULL;
     config.pinned_ca_sha256 = pin;
     assert_int_equal(tt_tls_context_new(&config, &tls, NULL), 0);
-    pair_connect(pair, &world->door, tls, NULL);
+    pair_connect(pair, &world->acceptor, tls, NULL);
     while (!pair->server.opened && !pair->server.closed) {
         (void)uv_run(tt_loop_uv(world->fixture.loop), UV_RUN_ONCE);
     }
@@ -59,41 +59,41 @@ static bool guest_gets_in(struct world *world, struct pair *pair)
 }
 
 static void
-an_administrator_of_another_domain_is_nobody_though_its_authority_is_trusted(void **state)
+foreign_admin_is_rejected_despite_trusted_ca(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    TT_AUTO(tt_pki_ca) elsewhere = authority("elsewhere");
-    trust_too(world, elsewhere);
-    issue_user(world, elsewhere);
-    assert_false(guest_gets_in(world, &pair));
+    TT_AUTO(tt_pki_ca) foreign = new_ca("elsewhere");
+    trust_too(world, foreign);
+    issue_user(world, foreign);
+    assert_false(server_accepts_guest(world, &pair));
     assert_non_null(strstr(pair.server.error, "spiffe://elsewhere/user/admin belongs to another"));
     issue_user(world, world->fixture.ca);
-    assert_true(guest_gets_in(world, &pair));
+    assert_true(server_accepts_guest(world, &pair));
 }
 
-static void an_authority_cannot_speak_for_a_domain_that_is_not_its_own(void **state)
+static void ca_cannot_issue_for_another_domain(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    TT_AUTO(tt_pki_ca) elsewhere = authority("elsewhere");
-    trust_too(world, elsewhere);
-    memcpy(elsewhere->cluster, "test", sizeof "test"); /* signs for a domain that is not its own */
-    issue_user(world, elsewhere);
-    assert_false(guest_gets_in(world, &pair));
+    TT_AUTO(tt_pki_ca) foreign = new_ca("elsewhere");
+    trust_too(world, foreign);
+    memcpy(foreign->cluster, "test", sizeof "test"); /* signs for a domain that is not its own */
+    issue_user(world, foreign);
+    assert_false(server_accepts_guest(world, &pair));
     assert_non_null(strstr(pair.server.error, "cannot speak for another one"));
 }
 
-static void two_authorities_of_one_domain_both_count(void **state)
+static void two_cas_of_one_domain_are_both_valid(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    TT_AUTO(tt_pki_ca) successor = authority("test");
+    TT_AUTO(tt_pki_ca) successor = new_ca("test");
     trust_too(world, successor);
     issue_user(world, successor);
-    assert_true(guest_gets_in(world, &pair));
+    assert_true(server_accepts_guest(world, &pair));
     issue_user(world, world->fixture.ca);
-    assert_true(guest_gets_in(world, &pair));
+    assert_true(server_accepts_guest(world, &pair));
 }
 
 /* Reports whether the client accepts a server certificate that `ca` issued for `role`. The error is
@@ -101,30 +101,30 @@ static void two_authorities_of_one_domain_both_count(void **state)
 static bool client_accepts(struct world *world, const struct tt_pki_ca *ca, enum tt_role role,
                            struct pair *pair)
 {
-    struct door door;
+    struct acceptor acceptor;
     fixture_issue(&world->fixture, ca,
                   &(struct tt_pki_subject){.role = role, .name = "s1", .hosts = "127.0.0.1"},
                   "other");
     struct tt_tls_context *tls = fixture_context(&world->fixture, true, "other");
-    door_open(&door, &world->fixture, tls);
-    pair_connect(pair, &door, world->client_tls, "127.0.0.1");
+    acceptor_open(&acceptor, &world->fixture, tls);
+    pair_connect(pair, &acceptor, world->client_tls, "127.0.0.1");
     while (!pair->client.opened && !pair->client.closed) {
         (void)uv_run(tt_loop_uv(world->fixture.loop), UV_RUN_ONCE);
     }
     bool opened = pair->client.opened;
     pair_close(pair);
-    door_close(&door);
+    acceptor_close(&acceptor);
     tt_tls_context_unref(tls);
     return opened;
 }
 
-static void a_client_talks_to_servers_of_its_own_domain_only(void **state)
+static void client_accepts_only_servers_of_its_domain(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    TT_AUTO(tt_pki_ca) elsewhere = authority("elsewhere");
-    trust_too(world, elsewhere);
-    assert_false(client_accepts(world, elsewhere, TT_IDENTITY_SERVER, &pair));
+    TT_AUTO(tt_pki_ca) foreign = new_ca("elsewhere");
+    trust_too(world, foreign);
+    assert_false(client_accepts(world, foreign, TT_IDENTITY_SERVER, &pair));
     assert_non_null(strstr(pair.client.error, "belongs to another cluster"));
     assert_true(client_accepts(world, world->fixture.ca, TT_IDENTITY_SERVER, &pair));
     assert_false(client_accepts(world, world->fixture.ca, TT_IDENTITY_AGENT, &pair));
@@ -137,10 +137,10 @@ static void a_context_does_not_change_its_cluster(void **state)
     bool changed = false;
     struct tt_err err;
     char text[512];
-    TT_AUTO(tt_pki_ca) elsewhere = authority("elsewhere");
+    TT_AUTO(tt_pki_ca) foreign = new_ca("elsewhere");
     tt_err_init(&err);
     fixture_issue(
-        &world->fixture, elsewhere,
+        &world->fixture, foreign,
         &(struct tt_pki_subject){.role = TT_IDENTITY_SERVER, .name = "s1", .hosts = "127.0.0.1"},
         "server");
     assert_int_equal(tt_tls_context_reload(world->server_tls, &changed, &err), TT_ETLS);
@@ -152,10 +152,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
 #define WORLD_TEST(name) cmocka_unit_test_setup_teardown(name, world_up, world_down)
-        WORLD_TEST(an_administrator_of_another_domain_is_nobody_though_its_authority_is_trusted),
-        WORLD_TEST(an_authority_cannot_speak_for_a_domain_that_is_not_its_own),
-        WORLD_TEST(two_authorities_of_one_domain_both_count),
-        WORLD_TEST(a_client_talks_to_servers_of_its_own_domain_only),
+        WORLD_TEST(foreign_admin_is_rejected_despite_trusted_ca),
+        WORLD_TEST(ca_cannot_issue_for_another_domain),
+        WORLD_TEST(two_cas_of_one_domain_are_both_valid),
+        WORLD_TEST(client_accepts_only_servers_of_its_domain),
         WORLD_TEST(a_context_does_not_change_its_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

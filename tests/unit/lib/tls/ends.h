@@ -89,7 +89,7 @@ static inline struct tt_tls_stream_config end_config(struct end *end, struct tt_
 }
 
 /* A listener that accepts one connection per waiting end. */
-struct door {
+struct acceptor {
     struct fixture *fixture;
     struct tt_tls_context *tls;
     struct tt_tls_listener *listener;
@@ -97,46 +97,46 @@ struct door {
     bool closed;
 };
 
-static inline void door_accepted(void *ctx, int fd, const char *remote)
+static inline void acceptor_accepted(void *ctx, int fd, const char *remote)
 {
-    struct door *door = ctx;
+    struct acceptor *acceptor = ctx;
     struct tt_err err;
     tt_err_init(&err);
     assert_true(remote[0] != '\0');
-    if (door->next == NULL) { /* an abandoned connection */
+    if (acceptor->next == NULL) { /* an abandoned connection */
         (void)close(fd);
         return;
     }
-    struct tt_tls_stream_config config = end_config(door->next, door->tls);
-    fixture_must(tt_tls_stream_accept(&config, fd, &door->next->stream, &err), &err);
-    door->next = NULL;
+    struct tt_tls_stream_config config = end_config(acceptor->next, acceptor->tls);
+    fixture_must(tt_tls_stream_accept(&config, fd, &acceptor->next->stream, &err), &err);
+    acceptor->next = NULL;
 }
 
-static inline void door_open(struct door *door, struct fixture *fixture, struct tt_tls_context *tls)
+static inline void acceptor_open(struct acceptor *acceptor, struct fixture *fixture, struct tt_tls_context *tls)
 {
     struct tt_err err;
     tt_err_init(&err);
-    *door = (struct door){.fixture = fixture, .tls = tls};
+    *acceptor = (struct acceptor){.fixture = fixture, .tls = tls};
     struct tt_tls_listener_config config = {
-        .loop = fixture->loop, .host = "127.0.0.1", .accepted = door_accepted, .ctx = door};
-    fixture_must(tt_tls_listener_new(&config, &door->listener, &err), &err);
-    assert_true(tt_tls_listener_port(door->listener) > 0);
+        .loop = fixture->loop, .host = "127.0.0.1", .accepted = acceptor_accepted, .ctx = acceptor};
+    fixture_must(tt_tls_listener_new(&config, &acceptor->listener, &err), &err);
+    assert_true(tt_tls_listener_port(acceptor->listener) > 0);
 }
 
-static inline void door_on_closed(void *ctx)
+static inline void acceptor_on_closed(void *ctx)
 {
-    ((struct door *)ctx)->closed = true;
+    ((struct acceptor *)ctx)->closed = true;
 }
 
-static inline bool door_is_closed(void *ctx)
+static inline bool acceptor_is_closed(void *ctx)
 {
-    return ((struct door *)ctx)->closed;
+    return ((struct acceptor *)ctx)->closed;
 }
 
-static inline void door_close(struct door *door)
+static inline void acceptor_close(struct acceptor *acceptor)
 {
-    tt_tls_listener_close(door->listener, door_on_closed, door);
-    assert_true(fixture_turn_until(door->fixture, door_is_closed, door));
+    tt_tls_listener_close(acceptor->listener, acceptor_on_closed, acceptor);
+    assert_true(fixture_turn_until(acceptor->fixture, acceptor_is_closed, acceptor));
 }
 
 /* Two ends of one connection. */
@@ -145,18 +145,18 @@ struct pair {
     struct end client;
 };
 
-static inline void pair_connect(struct pair *pair, struct door *door, struct tt_tls_context *tls,
+static inline void pair_connect(struct pair *pair, struct acceptor *acceptor, struct tt_tls_context *tls,
                                 const char *server_name)
 {
     struct tt_err err;
     tt_err_init(&err);
     memset(pair, 0, sizeof *pair);
-    pair->server.fixture = door->fixture;
-    pair->client.fixture = door->fixture;
-    door->next = &pair->server;
+    pair->server.fixture = acceptor->fixture;
+    pair->client.fixture = acceptor->fixture;
+    acceptor->next = &pair->server;
     struct tt_tls_stream_config config = end_config(&pair->client, tls);
     config.server_name = server_name;
-    fixture_must(tt_tls_stream_connect(&config, "127.0.0.1", tt_tls_listener_port(door->listener),
+    fixture_must(tt_tls_stream_connect(&config, "127.0.0.1", tt_tls_listener_port(acceptor->listener),
                                        &pair->client.stream, &err),
                  &err);
 }

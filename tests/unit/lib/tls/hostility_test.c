@@ -206,21 +206,21 @@ static void the_control_certificate_is_accepted(void **state)
     struct pair pair;
     forge(&world->fixture, &CONTROL);
     struct tt_tls_context *tls = fixture_context(&world->fixture, false, "forged");
-    pair_connect(&pair, &world->door, tls, NULL);
+    pair_connect(&pair, &world->acceptor, tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_string_equal(pair.server.peer.name, "alice");
     pair_close(&pair);
     tt_tls_context_unref(tls);
 }
 
-static void flawed_client_certificates_are_refused(void **state)
+static void flawed_client_certificates_are_rejected(void **state)
 {
     struct world *world = *state;
     for (size_t i = 0; i < sizeof FLAWED / sizeof FLAWED[0]; i++) {
         struct pair pair;
         forge(&world->fixture, &FLAWED[i]);
         struct tt_tls_context *tls = fixture_context(&world->fixture, false, "forged");
-        pair_connect(&pair, &world->door, tls, NULL);
+        pair_connect(&pair, &world->acceptor, tls, NULL);
         assert_true(fixture_turn_until(&world->fixture, server_decided, &pair));
         if (pair.server.opened) {
             fail_msg("accepted: %s", FLAWED[i].label);
@@ -234,7 +234,7 @@ static void flawed_client_certificates_are_refused(void **state)
 }
 
 /* OpenSSL cannot load such a certificate to present it, but another library might. */
-static void a_certificate_with_its_san_twice_is_nobody(void **state)
+static void duplicate_san_extension_is_rejected(void **state)
 {
     struct world *world = *state;
     const struct forgery cases[] = {{.label = "twice", UNFLAWED, .twice = true}, CONTROL};
@@ -252,7 +252,7 @@ static void a_certificate_with_its_san_twice_is_nobody(void **state)
     }
 }
 
-static void a_client_without_certificate_is_refused(void **state)
+static void client_without_certificate_is_rejected(void **state)
 {
     struct world *world = *state;
     struct pair pair;
@@ -262,13 +262,13 @@ static void a_client_without_certificate_is_refused(void **state)
     config.cert_path = NULL;
     config.key_path = NULL;
     assert_int_equal(tt_tls_context_new(&config, &tls, NULL), 0);
-    pair_connect(&pair, &world->door, tls, NULL);
+    pair_connect(&pair, &world->acceptor, tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
     assert_false(pair.server.opened);
     tt_tls_context_unref(tls);
 }
 
-static void a_client_of_another_protocol_is_refused(void **state)
+static void alpn_mismatch_is_rejected(void **state)
 {
     struct world *world = *state;
     struct pair pair;
@@ -277,7 +277,7 @@ static void a_client_of_another_protocol_is_refused(void **state)
     struct tt_tls_context *tls = NULL;
     config.alpn = "other/1";
     assert_int_equal(tt_tls_context_new(&config, &tls, NULL), 0);
-    pair_connect(&pair, &world->door, tls, NULL);
+    pair_connect(&pair, &world->acceptor, tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
     assert_false(pair.server.opened || pair.client.opened);
     tt_tls_context_unref(tls);
@@ -285,7 +285,7 @@ static void a_client_of_another_protocol_is_refused(void **state)
 
 /* ---- servers ------------------------------------------------------------------------------- */
 
-static void flawed_server_certificates_are_refused(void **state)
+static void flawed_server_certificates_are_rejected(void **state)
 {
     struct world *world = *state;
     static const char both[] = "serverAuth,clientAuth";
@@ -304,16 +304,16 @@ static void flawed_server_certificates_are_refused(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct pair pair;
-        struct door door;
+        struct acceptor acceptor;
         forge(&world->fixture, &cases[i]);
         struct tt_tls_context *tls = fixture_context(&world->fixture, true, "forged");
-        door_open(&door, &world->fixture, tls);
-        pair_connect(&pair, &door, world->client_tls, NULL);
+        acceptor_open(&acceptor, &world->fixture, tls);
+        pair_connect(&pair, &acceptor, world->client_tls, NULL);
         assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
         if (pair.client.opened) {
             fail_msg("accepted: %s", cases[i].label);
         }
-        door_close(&door);
+        acceptor_close(&acceptor);
         tt_tls_context_unref(tls);
     }
 }
@@ -341,8 +341,8 @@ static int raw_try(struct world *world, SSL_CTX *ctx, SSL_SESSION *resume,
     char byte = 'x';
     size_t size = 0;
     int result = -1;
-    world->door.next = &end;
-    address.sin_port = htons(tt_tls_listener_port(world->door.listener));
+    world->acceptor.next = &end;
+    address.sin_port = htons(tt_tls_listener_port(world->acceptor.listener));
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
@@ -416,7 +416,7 @@ static void no_session_can_be_resumed(void **state)
     SSL_CTX_free(without);
 }
 
-static void older_protocols_are_refused(void **state)
+static void older_tls_versions_are_rejected(void **state)
 {
     struct world *world = *state;
     SSL_CTX *ctx = raw_ctx(world, "user");
@@ -427,15 +427,15 @@ static void older_protocols_are_refused(void **state)
     SSL_CTX_free(ctx);
 }
 
-static void noise_instead_of_tls_is_refused(void **state)
+static void plaintext_is_rejected(void **state)
 {
     struct world *world = *state;
     struct end end = {.fixture = &world->fixture};
     struct pair pair = {.server = end};
     struct sockaddr_in address = {.sin_family = AF_INET};
-    world->door.next = &pair.server;
+    world->acceptor.next = &pair.server;
     pair.client.closed = true;
-    address.sin_port = htons(tt_tls_listener_port(world->door.listener));
+    address.sin_port = htons(tt_tls_listener_port(world->acceptor.listener));
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
@@ -450,14 +450,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_control_certificate_is_accepted),
-        cmocka_unit_test(flawed_client_certificates_are_refused),
-        cmocka_unit_test(a_certificate_with_its_san_twice_is_nobody),
-        cmocka_unit_test(a_client_without_certificate_is_refused),
-        cmocka_unit_test(a_client_of_another_protocol_is_refused),
-        cmocka_unit_test(flawed_server_certificates_are_refused),
+        cmocka_unit_test(flawed_client_certificates_are_rejected),
+        cmocka_unit_test(duplicate_san_extension_is_rejected),
+        cmocka_unit_test(client_without_certificate_is_rejected),
+        cmocka_unit_test(alpn_mismatch_is_rejected),
+        cmocka_unit_test(flawed_server_certificates_are_rejected),
         cmocka_unit_test(no_session_can_be_resumed),
-        cmocka_unit_test(older_protocols_are_refused),
-        cmocka_unit_test(noise_instead_of_tls_is_refused),
+        cmocka_unit_test(older_tls_versions_are_rejected),
+        cmocka_unit_test(plaintext_is_rejected),
     };
     return cmocka_run_group_tests(tests, world_up, world_down);
 }

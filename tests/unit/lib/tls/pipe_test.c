@@ -11,11 +11,11 @@
 #include "lib/tls/pipe.h"
 
 #define REQUEST "GET / HTTP/1.1\r\n\r\n"
-#define ANSWER  "HTTP/1.1 200 OK\r\n\r\n"
+#define RESPONSE  "HTTP/1.1 200 OK\r\n\r\n"
 
 enum { ROUNDS_MAX = 20, CERTIFICATE_S = 3600 };
 
-static const struct tt_tls_pipe_config anybody = {.request = {REQUEST, sizeof REQUEST - 1}};
+static const struct tt_tls_pipe_config unverified = {.request = {REQUEST, sizeof REQUEST - 1}};
 
 static void add_name(X509 *certificate, const char *names)
 {
@@ -69,7 +69,7 @@ static void serve(SSL *server, struct tt_str received, struct tt_buf *reply)
     int size = SSL_read(server, text, sizeof text); /* does the handshake first */
     if (size > 0) {
         assert_true(tt_str_eq_c(tt_str(text, (size_t)size), REQUEST));
-        assert_true(SSL_write(server, ANSWER, sizeof ANSWER - 1) > 0);
+        assert_true(SSL_write(server, RESPONSE, sizeof RESPONSE - 1) > 0);
     }
     while ((size = BIO_read(SSL_get_wbio(server), text, sizeof text)) > 0) {
         tt_buf_append(reply, text, (size_t)size);
@@ -78,83 +78,83 @@ static void serve(SSL *server, struct tt_str received, struct tt_buf *reply)
 
 /* Runs one exchange and frees `server`. Returns TT_OK if the response arrived, and otherwise the
  * error. */
-static int talk(SSL *server, const struct tt_tls_pipe_config *config)
+static int exchange(SSL *server, const struct tt_tls_pipe_config *config)
 {
     struct tt_tls_pipe *tls = NULL;
-    struct tt_buf sent, received, answer;
+    struct tt_buf sent, received, response;
     tt_buf_init(&sent, 1 << 16);
     tt_buf_init(&received, 1 << 16);
-    tt_buf_init(&answer, 1 << 16);
+    tt_buf_init(&response, 1 << 16);
     int r = tt_tls_pipe_new(config, &tls, NULL);
-    for (int i = 0; i < ROUNDS_MAX && r == TT_OK && answer.len == 0; i++) {
+    for (int i = 0; i < ROUNDS_MAX && r == TT_OK && response.len == 0; i++) {
         tt_buf_reset(&sent);
-        r = tt_tls_pipe_step(tls, tt_buf_view(&received), &sent, &answer, NULL);
+        r = tt_tls_pipe_step(tls, tt_buf_view(&received), &sent, &response, NULL);
         tt_buf_reset(&received);
         serve(server, tt_buf_view(&sent), &received);
     }
-    assert_true(r != TT_OK || tt_str_eq_c(tt_buf_view(&answer), ANSWER));
+    assert_true(r != TT_OK || tt_str_eq_c(tt_buf_view(&response), RESPONSE));
     tt_tls_pipe_free(tls);
     SSL_free(server);
     tt_buf_fini(&sent);
     tt_buf_fini(&received);
-    tt_buf_fini(&answer);
+    tt_buf_fini(&response);
     return r;
 }
 
-static void a_server_is_asked_whoever_signed_it(void **state)
+static void any_certificate_is_accepted_without_ca(void **state)
 {
     (void)state;
-    assert_int_equal(talk(server_new(NULL), &anybody), TT_OK);
+    assert_int_equal(exchange(server_new(NULL), &unverified), TT_OK);
 }
 
-static void a_server_that_must_be_known_shows_its_name_and_who_signed_it(void **state)
+static void verification_checks_name_and_issuer(void **state)
 {
     (void)state;
-    struct tt_tls_pipe_config config = anybody;
+    struct tt_tls_pipe_config config = unverified;
     struct tt_buf pem;
     tt_buf_init(&pem, 1 << 16);
     SSL *known = server_new(&pem);
     config.ca_pem = tt_buf_view(&pem);
     config.server_name = "hook.live.svc";
-    assert_int_equal(talk(known, &config), TT_OK);
-    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS); /* same name, different key */
+    assert_int_equal(exchange(known, &config), TT_OK);
+    assert_int_equal(exchange(server_new(NULL), &config), TT_ETLS); /* same name, different key */
     tt_buf_reset(&pem);
     SSL *other = server_new(&pem);
     config.ca_pem = tt_buf_view(&pem);
     config.server_name = "hook.dead.svc";
-    assert_int_equal(talk(other, &config), TT_ETLS);
+    assert_int_equal(exchange(other, &config), TT_ETLS);
     config.ca_pem = TT_STR("no certificate at all");
     config.server_name = "hook.live.svc";
-    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS);
+    assert_int_equal(exchange(server_new(NULL), &config), TT_ETLS);
     config.ca_pem = TT_STR("");
-    assert_int_equal(talk(server_new(NULL), &config), TT_ETLS);
+    assert_int_equal(exchange(server_new(NULL), &config), TT_ETLS);
     tt_buf_fini(&pem);
 }
 
-static void a_server_in_the_clear_is_no_answer(void **state)
+static void plaintext_response_is_rejected(void **state)
 {
     (void)state;
     struct tt_tls_pipe *tls = NULL;
     struct tt_buf sent;
-    struct tt_buf answer;
+    struct tt_buf response;
     tt_buf_init(&sent, 1 << 16);
-    tt_buf_init(&answer, 1 << 16);
-    assert_int_equal(tt_tls_pipe_new(&anybody, &tls, NULL), TT_OK);
-    assert_int_equal(tt_tls_pipe_step(tls, TT_STR_NONE, &sent, &answer, NULL), TT_OK);
+    tt_buf_init(&response, 1 << 16);
+    assert_int_equal(tt_tls_pipe_new(&unverified, &tls, NULL), TT_OK);
+    assert_int_equal(tt_tls_pipe_step(tls, TT_STR_NONE, &sent, &response, NULL), TT_OK);
     assert_true(sent.len > 0);
-    assert_int_equal(tt_tls_pipe_step(tls, TT_STR(ANSWER), &sent, &answer, NULL), TT_ETLS);
-    assert_int_equal(answer.len, 0);
+    assert_int_equal(tt_tls_pipe_step(tls, TT_STR(RESPONSE), &sent, &response, NULL), TT_ETLS);
+    assert_int_equal(response.len, 0);
     tt_tls_pipe_free(tls);
     tt_buf_fini(&sent);
-    tt_buf_fini(&answer);
+    tt_buf_fini(&response);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_server_is_asked_whoever_signed_it),
-        cmocka_unit_test(a_server_that_must_be_known_shows_its_name_and_who_signed_it),
-        cmocka_unit_test(a_server_in_the_clear_is_no_answer),
+        cmocka_unit_test(any_certificate_is_accepted_without_ca),
+        cmocka_unit_test(verification_checks_name_and_issuer),
+        cmocka_unit_test(plaintext_response_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -94,35 +94,35 @@ static void info_reads_back_what_was_issued(void **state)
     uint64_t left_ms = info.not_after_ms - now_ms();
     assert_true(left_ms <= 24 * (uint64_t)HOUR_MS && left_ms > 23 * (uint64_t)HOUR_MS);
     uint64_t renew_ms = tt_pki_renew_at_ms(&info.identity);
-    assert_int_equal(tt_pki_look_every_ms(&info.identity), 60000);
-    assert_int_equal(tt_pki_successor_s(&info.identity), 24 * 3600);
+    assert_int_equal(tt_pki_check_interval_ms(&info.identity), 60000);
+    assert_int_equal(tt_pki_renewal_validity_s(&info.identity), 24 * 3600);
     assert_true(renew_ms > now_ms() + 15 * (uint64_t)HOUR_MS);
     assert_true(renew_ms < now_ms() + 17 * (uint64_t)HOUR_MS);
 }
 
 /* A renewed certificate keeps the lifetime of its predecessor, up to one day (90 days for users),
  * and expiry is checked often enough. */
-static void a_short_life_is_kept(void **state)
+static void renewal_keeps_short_lifetime(void **state)
 {
     (void)state;
     uint64_t now = UINT64_C(1700000000900);
     struct tt_peer_identity identity = {.issued_ms = now, .not_after_ms = now + 9100};
-    assert_int_equal(tt_pki_successor_s(&identity), 10);
-    assert_int_equal(tt_pki_look_every_ms(&identity), 1000);
+    assert_int_equal(tt_pki_renewal_validity_s(&identity), 10);
+    assert_int_equal(tt_pki_check_interval_ms(&identity), 1000);
     assert_true(tt_pki_renew_at_ms(&identity) > now + 6000);
     assert_true(tt_pki_renew_at_ms(&identity) < now + 6100);
     identity.not_after_ms = now + 300 * (uint64_t)1000;
-    assert_int_equal(tt_pki_look_every_ms(&identity), 10000);
+    assert_int_equal(tt_pki_check_interval_ms(&identity), 10000);
     identity.not_after_ms = now + 365 * 24 * (uint64_t)HOUR_MS;
-    assert_int_equal(tt_pki_successor_s(&identity), 24 * 3600);
+    assert_int_equal(tt_pki_renewal_validity_s(&identity), 24 * 3600);
     identity.role = TT_IDENTITY_SITE; /* renews with two thirds left, to survive outages */
     identity.not_after_ms = now + TT_PKI_SITE_VALIDITY_S * (uint64_t)1000;
     assert_int_equal(tt_pki_renew_at_ms(&identity), now + 30 * 24 * (uint64_t)HOUR_MS);
     identity.not_after_ms = now + 365 * 24 * (uint64_t)HOUR_MS;
     identity.role = TT_IDENTITY_USER; /* a site agent can be offline for weeks */
-    assert_int_equal(tt_pki_successor_s(&identity), TT_PKI_SITE_VALIDITY_S);
+    assert_int_equal(tt_pki_renewal_validity_s(&identity), TT_PKI_SITE_VALIDITY_S);
     identity.not_after_ms = now - 1; /* expired: the minimum, with no overflow */
-    assert_int_equal(tt_pki_successor_s(&identity), 1);
+    assert_int_equal(tt_pki_renewal_validity_s(&identity), 1);
 }
 
 static void a_certificate_never_outlives_its_ca(void **state)
@@ -146,17 +146,17 @@ static void a_certificate_never_outlives_its_ca(void **state)
 
 /* A lifetime that was shortened by the CA's expiry is restored when a successor CA renews the
  * certificate. */
-static void a_life_that_was_cut_comes_back(void **state)
+static void shortened_lifetime_is_restored_on_renewal(void **state)
 {
     struct fixture *fixture = *state;
     static const struct {
         uint64_t validity_s; /* requested from a CA with one hour left */
         uint64_t successor_s;
     } cases[] = {{0, 24 * 3600}, {7200, 7200}, {365 * 24 * 3600, 24 * 3600}, {10, 10}};
-    struct tt_pki_ca *ending = NULL;
-    assert_int_equal(tt_pki_ca_new("test", now_ms(), 3600, &ending, NULL), 0);
+    struct tt_pki_ca *expiring = NULL;
+    assert_int_equal(tt_pki_ca_new("test", now_ms(), 3600, &expiring, NULL), 0);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        TT_AUTO_BUF struct tt_buf cut = {0};
+        TT_AUTO_BUF struct tt_buf shortened = {0};
         TT_AUTO_BUF struct tt_buf again = {0};
         struct tt_buf key = {0};
         struct tt_pki_info info;
@@ -167,24 +167,24 @@ static void a_life_that_was_cut_comes_back(void **state)
                                          .validity_s = cases[i].validity_s,
                                          .store_id = "c1",
                                          .revision = 12};
-        fixture_must(tt_pki_issue(ending, &subject, now_ms(), &cut, &key, &err), &err);
+        fixture_must(tt_pki_issue(expiring, &subject, now_ms(), &shortened, &key, &err), &err);
         tt_pki_buf_wipe(&key);
-        fixture_must(tt_pki_cert_info(tt_buf_view(&cut), &info, &err), &err);
+        fixture_must(tt_pki_cert_info(tt_buf_view(&shortened), &info, &err), &err);
         assert_true(info.not_after_ms <= now_ms() + HOUR_MS);
         assert_int_equal(info.identity.issued_revision, 12);
         assert_string_equal(info.identity.issued_store_id, "c1");
-        subject.validity_s = tt_pki_successor_s(&info.identity);
+        subject.validity_s = tt_pki_renewal_validity_s(&info.identity);
         assert_int_equal(subject.validity_s, cases[i].successor_s);
         fixture_must(
-            tt_pki_reissue(fixture->ca, tt_buf_view(&cut), &subject, now_ms(), &again, &err), &err);
+            tt_pki_reissue(fixture->ca, tt_buf_view(&shortened), &subject, now_ms(), &again, &err), &err);
         fixture_must(tt_pki_cert_info(tt_buf_view(&again), &info, &err), &err);
-        assert_int_equal(info.identity.meant_s, 0); /* it has its full intended lifetime */
-        assert_int_equal(tt_pki_successor_s(&info.identity), cases[i].successor_s);
+        assert_int_equal(info.identity.intended_s, 0); /* it has its full intended lifetime */
+        assert_int_equal(tt_pki_renewal_validity_s(&info.identity), cases[i].successor_s);
     }
-    tt_pki_ca_free(ending);
+    tt_pki_ca_free(expiring);
 }
 
-static void a_ca_survives_its_files_and_keeps_its_key_private(void **state)
+static void ca_round_trips_with_private_key_file(void **state)
 {
     struct fixture *fixture = *state;
     char cert[FIXTURE_PATH_SIZE];
@@ -210,7 +210,7 @@ static void a_ca_survives_its_files_and_keeps_its_key_private(void **state)
     assert_null(ca);
 }
 
-static void subjects_that_cannot_be_are_refused(void **state)
+static void invalid_subjects_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
     static char long_name[200];
@@ -256,7 +256,7 @@ static struct tt_str csr_text(X509_REQ *csr, BIO **ret_bio)
 
 /* Returns a CSR that requests a server identity, CA status and its own subject. If `sign` is false,
  * a different key signs it. */
-static X509_REQ *greedy_csr(EVP_PKEY *key, bool sign)
+static X509_REQ *overreaching_csr(EVP_PKEY *key, bool sign)
 {
     X509_REQ *csr = X509_REQ_new();
     X509_NAME *name = X509_REQ_get_subject_name(csr);
@@ -280,11 +280,11 @@ static X509_REQ *greedy_csr(EVP_PKEY *key, bool sign)
 
 static const struct tt_pki_subject AGENT = {.role = TT_IDENTITY_AGENT, .name = "n1"};
 
-static void a_request_counts_for_its_key_alone(void **state)
+static void only_the_key_is_taken_from_a_csr(void **state)
 {
     struct fixture *fixture = *state;
     EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509_REQ *csr = greedy_csr(key, true);
+    X509_REQ *csr = overreaching_csr(key, true);
     BIO *bio = NULL;
     TT_AUTO_BUF struct tt_buf pem = {0};
     struct tt_pki_info info;
@@ -306,11 +306,11 @@ static void a_request_counts_for_its_key_alone(void **state)
     EVP_PKEY_free(key);
 }
 
-static void a_request_not_signed_by_its_key_is_refused(void **state)
+static void csr_not_signed_by_its_key_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509_REQ *csr = greedy_csr(key, false);
+    X509_REQ *csr = overreaching_csr(key, false);
     BIO *bio = NULL;
     TT_AUTO_BUF struct tt_buf pem = {0};
     assert_int_equal(
@@ -321,12 +321,12 @@ static void a_request_not_signed_by_its_key_is_refused(void **state)
     EVP_PKEY_free(key);
 }
 
-static void a_request_with_another_kind_of_key_is_refused(void **state)
+static void csr_with_other_key_type_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     EVP_PKEY *keys[] = {EVP_RSA_gen(1024), EVP_EC_gen("P-384")};
     for (size_t i = 0; i < 2; i++) {
-        X509_REQ *csr = greedy_csr(keys[i], true);
+        X509_REQ *csr = overreaching_csr(keys[i], true);
         BIO *bio = NULL;
         TT_AUTO_BUF struct tt_buf pem = {0};
         assert_int_equal(
@@ -388,7 +388,7 @@ static void a_bundle_holds_each_ca_once(void **state)
     tt_pki_ca_free(other);
 }
 
-static void a_broken_or_foreign_bundle_is_refused(void **state)
+static void corrupt_or_non_ca_bundle_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     TT_AUTO_BUF struct tt_buf a = {0};
@@ -414,17 +414,17 @@ int main(void)
         cmocka_unit_test(a_server_certificate_passes_host_checks_of_other_tools),
         cmocka_unit_test(usages_follow_the_role),
         cmocka_unit_test(info_reads_back_what_was_issued),
-        cmocka_unit_test(a_short_life_is_kept),
+        cmocka_unit_test(renewal_keeps_short_lifetime),
         cmocka_unit_test(a_certificate_never_outlives_its_ca),
-        cmocka_unit_test(a_life_that_was_cut_comes_back),
-        cmocka_unit_test(a_ca_survives_its_files_and_keeps_its_key_private),
-        cmocka_unit_test(subjects_that_cannot_be_are_refused),
-        cmocka_unit_test(a_request_counts_for_its_key_alone),
-        cmocka_unit_test(a_request_not_signed_by_its_key_is_refused),
-        cmocka_unit_test(a_request_with_another_kind_of_key_is_refused),
+        cmocka_unit_test(shortened_lifetime_is_restored_on_renewal),
+        cmocka_unit_test(ca_round_trips_with_private_key_file),
+        cmocka_unit_test(invalid_subjects_are_rejected),
+        cmocka_unit_test(only_the_key_is_taken_from_a_csr),
+        cmocka_unit_test(csr_not_signed_by_its_key_is_rejected),
+        cmocka_unit_test(csr_with_other_key_type_is_rejected),
         cmocka_unit_test(our_own_requests_are_signed),
         cmocka_unit_test(a_bundle_holds_each_ca_once),
-        cmocka_unit_test(a_broken_or_foreign_bundle_is_refused),
+        cmocka_unit_test(corrupt_or_non_ca_bundle_is_rejected),
     };
     return cmocka_run_group_tests(tests, up, down);
 }

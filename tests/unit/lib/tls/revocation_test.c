@@ -46,7 +46,7 @@ static void an_identity_covers_what_was_issued_at_earlier_revisions(void **state
 }
 
 /* The issue time is irrelevant, because the issuer's clock may have been wrong. */
-static void a_certificate_that_shows_no_revision_never_outlives_a_revocation(void **state)
+static void certificate_without_revision_is_always_covered(void **state)
 {
     (void)state;
     const uint64_t times[] = {0, 1, UINT64_MAX};
@@ -68,48 +68,48 @@ static void revisions_of_two_stores_are_not_compared(void **state)
     assert_false(covers("s1", &former)); /* readmitted before the recovery */
     former.issued_revision = 49;
     assert_true(covers("s1", &former));
-    struct tt_peer_identity present = holder(STORE, 1);
-    assert_false(covers("s1", &present)); /* readmitted after the recovery */
+    struct tt_peer_identity current = holder(STORE, 1);
+    assert_false(covers("s1", &current)); /* readmitted after the recovery */
     assert_true(covers("s0", &former));   /* two recoveries: order unknown, so revoked */
 }
 
 #define CLUSTER  "0a1b2c3d-0001-4001"
 #define RESTORED "0a1b2c3d-0002-4002"
-#define MADE     "-5e6f7a8b-0003-4003"
-#define ANEW     "-5e6f7a8b-0004-4004"
+#define ORIGINAL     "-5e6f7a8b-0003-4003"
+#define RECREATED     "-5e6f7a8b-0004-4004"
 
 /* An agent's list can predate a restore, in which case the agent does not know the current
  * store. */
-static void without_a_present_store_later_revisions_of_a_restored_one_count(void **state)
+static void restored_revisions_apply_without_current_store(void **state)
 {
     (void)state;
-    const struct tt_revocation agent = {TT_STR("agent.n1"), 50, TT_STR(CLUSTER MADE)};
-    struct tt_peer_identity identity = holder(RESTORED MADE, 1000);
+    const struct tt_revocation agent = {TT_STR("agent.n1"), 50, TT_STR(CLUSTER ORIGINAL)};
+    struct tt_peer_identity identity = holder(RESTORED ORIGINAL, 1000);
     assert_false(tt_revocation_covers(&agent, "", &identity));
-    assert_true(tt_revocation_covers(&agent, CLUSTER MADE, &identity));
+    assert_true(tt_revocation_covers(&agent, CLUSTER ORIGINAL, &identity));
     identity.issued_revision = 49; /* issued by the previous store */
     assert_true(tt_revocation_covers(&agent, "", &identity));
-    identity = holder(CLUSTER MADE, 50);
+    identity = holder(CLUSTER ORIGINAL, 50);
     assert_false(tt_revocation_covers(&agent, "", &identity));
     identity.issued_revision = 49;
     assert_true(tt_revocation_covers(&agent, "", &identity));
-    identity = holder(CLUSTER ANEW, 1000); /* restarted at 1: revisions are not comparable */
+    identity = holder(CLUSTER RECREATED, 1000); /* restarted at 1: revisions are not comparable */
     assert_true(tt_revocation_covers(&agent, "", &identity));
     identity = holder("", 0);
     assert_true(tt_revocation_covers(&agent, "", &identity));
 }
 
-static void a_certificate_may_name_the_whole_id_of_the_cluster(void **state)
+static void certificate_may_carry_full_cluster_id(void **state)
 {
     (void)state;
-    static const char *const present = CLUSTER MADE;
+    static const char *const current = CLUSTER ORIGINAL;
     const struct tt_revocation agent = {TT_STR("agent.n1"), 50, TT_STR_NONE};
     struct tt_peer_identity identity = holder(CLUSTER "-8005-0123456789ab", 50);
-    assert_false(tt_revocation_covers(&agent, present, &identity));
+    assert_false(tt_revocation_covers(&agent, current, &identity));
     identity.issued_revision = 49;
-    assert_true(tt_revocation_covers(&agent, present, &identity));
+    assert_true(tt_revocation_covers(&agent, current, &identity));
     identity = holder(RESTORED "-8005-0123456789ab", 50);
-    assert_true(tt_revocation_covers(&agent, present, &identity));
+    assert_true(tt_revocation_covers(&agent, current, &identity));
 }
 
 static void identities_are_named_by_uri_or_by_role_and_name(void **state)
@@ -131,7 +131,7 @@ static void identities_are_named_by_uri_or_by_role_and_name(void **state)
     }
 }
 
-static void a_row_says_which_store_it_is_of(void **state)
+static void row_records_its_store(void **state)
 {
     (void)state;
     char text[TT_REVOCATION_TEXT_SIZE];
@@ -151,12 +151,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_serial_covers_that_certificate_only),
         cmocka_unit_test(an_identity_covers_what_was_issued_at_earlier_revisions),
-        cmocka_unit_test(a_certificate_that_shows_no_revision_never_outlives_a_revocation),
+        cmocka_unit_test(certificate_without_revision_is_always_covered),
         cmocka_unit_test(revisions_of_two_stores_are_not_compared),
-        cmocka_unit_test(without_a_present_store_later_revisions_of_a_restored_one_count),
-        cmocka_unit_test(a_certificate_may_name_the_whole_id_of_the_cluster),
+        cmocka_unit_test(restored_revisions_apply_without_current_store),
+        cmocka_unit_test(certificate_may_carry_full_cluster_id),
         cmocka_unit_test(identities_are_named_by_uri_or_by_role_and_name),
-        cmocka_unit_test(a_row_says_which_store_it_is_of),
+        cmocka_unit_test(row_records_its_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

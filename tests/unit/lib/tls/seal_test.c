@@ -53,68 +53,68 @@ static int world_down(void **state)
     return 0;
 }
 
-static void assert_unseals(const struct tt_seal_ring *ring, const struct tt_buf *sealed)
+static void assert_decrypts(const struct tt_seal_ring *ring, const struct tt_buf *encrypted)
 {
     TT_AUTO(tt_secret) plain = NULL;
-    assert_int_equal(tt_unseal(ring, NAME, tt_buf_view(sealed), &plain, NULL), 0);
+    assert_int_equal(tt_unseal(ring, NAME, tt_buf_view(encrypted), &plain, NULL), 0);
     assert_true(tt_str_eq(tt_secret_reveal(plain), PLAIN));
 }
 
-static void a_sealed_value_comes_back_and_hides_the_plain_one(void **state)
+static void encrypted_value_round_trips_and_hides_plaintext(void **state)
 {
     struct world *world = *state;
-    TT_AUTO_BUF struct tt_buf sealed = {0};
+    TT_AUTO_BUF struct tt_buf encrypted = {0};
     TT_AUTO_BUF struct tt_buf again = {0};
-    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &sealed, NULL), 0);
-    assert_int_equal(sealed.len, PLAIN.len + TT_SEAL_OVERHEAD);
-    assert_unseals(world->ring, &sealed);
-    assert_true(tt_str_find_str(tt_buf_view(&sealed), PLAIN) < 0);
+    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &encrypted, NULL), 0);
+    assert_int_equal(encrypted.len, PLAIN.len + TT_SEAL_OVERHEAD);
+    assert_decrypts(world->ring, &encrypted);
+    assert_true(tt_str_find_str(tt_buf_view(&encrypted), PLAIN) < 0);
     assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &again, NULL), 0);
-    assert_false(tt_str_eq(tt_buf_view(&sealed), tt_buf_view(&again)));
+    assert_false(tt_str_eq(tt_buf_view(&encrypted), tt_buf_view(&again)));
 }
 
-static void empty_and_largest_values_seal(void **state)
+static void empty_and_largest_values_round_trip(void **state)
 {
     struct world *world = *state;
     static char big[TT_SEAL_SIZE_MAX + 1];
     const size_t sizes[] = {0, 1, TT_SEAL_SIZE_MAX};
     for (size_t i = 0; i < 3; i++) {
-        TT_AUTO_BUF struct tt_buf sealed = {0};
+        TT_AUTO_BUF struct tt_buf encrypted = {0};
         TT_AUTO(tt_secret) plain = NULL;
-        assert_int_equal(tt_seal(world->ring, NAME, tt_str(big, sizes[i]), &sealed, NULL), 0);
-        assert_int_equal(tt_unseal(world->ring, NAME, tt_buf_view(&sealed), &plain, NULL), 0);
+        assert_int_equal(tt_seal(world->ring, NAME, tt_str(big, sizes[i]), &encrypted, NULL), 0);
+        assert_int_equal(tt_unseal(world->ring, NAME, tt_buf_view(&encrypted), &plain, NULL), 0);
         assert_int_equal(tt_secret_reveal(plain).len, sizes[i]);
     }
-    TT_AUTO_BUF struct tt_buf sealed = {0};
-    assert_int_equal(tt_seal(world->ring, NAME, tt_str(big, sizeof big), &sealed, NULL),
+    TT_AUTO_BUF struct tt_buf encrypted = {0};
+    assert_int_equal(tt_seal(world->ring, NAME, tt_str(big, sizeof big), &encrypted, NULL),
                      TT_ETOOLARGE);
 }
 
 static void every_flipped_bit_is_noticed(void **state)
 {
     struct world *world = *state;
-    TT_AUTO_BUF struct tt_buf sealed = {0};
-    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &sealed, NULL), 0);
-    for (size_t bit = 0; bit < sealed.len * 8; bit++) {
+    TT_AUTO_BUF struct tt_buf encrypted = {0};
+    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &encrypted, NULL), 0);
+    for (size_t bit = 0; bit < encrypted.len * 8; bit++) {
         struct tt_secret *plain = NULL;
-        sealed.ptr[bit / 8] = (char)(sealed.ptr[bit / 8] ^ (1 << (bit % 8)));
-        int r = tt_unseal(world->ring, NAME, tt_buf_view(&sealed), &plain, NULL);
+        encrypted.ptr[bit / 8] = (char)(encrypted.ptr[bit / 8] ^ (1 << (bit % 8)));
+        int r = tt_unseal(world->ring, NAME, tt_buf_view(&encrypted), &plain, NULL);
         bool in_key_id = bit / 8 >= 8 && bit / 8 < 16;
         assert_int_equal(r, in_key_id ? TT_EUNAVAILABLE : TT_ECORRUPT);
         assert_null(plain);
-        sealed.ptr[bit / 8] = (char)(sealed.ptr[bit / 8] ^ (1 << (bit % 8)));
+        encrypted.ptr[bit / 8] = (char)(encrypted.ptr[bit / 8] ^ (1 << (bit % 8)));
     }
-    assert_unseals(world->ring, &sealed);
+    assert_decrypts(world->ring, &encrypted);
 }
 
 static void every_truncation_is_noticed(void **state)
 {
     struct world *world = *state;
-    TT_AUTO_BUF struct tt_buf sealed = {0};
-    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &sealed, NULL), 0);
-    for (size_t len = 0; len < sealed.len; len++) {
+    TT_AUTO_BUF struct tt_buf encrypted = {0};
+    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &encrypted, NULL), 0);
+    for (size_t len = 0; len < encrypted.len; len++) {
         struct tt_secret *plain = NULL;
-        assert_int_equal(tt_unseal(world->ring, NAME, tt_str(sealed.ptr, len), &plain, NULL),
+        assert_int_equal(tt_unseal(world->ring, NAME, tt_str(encrypted.ptr, len), &plain, NULL),
                          TT_ECORRUPT);
     }
 }
@@ -122,34 +122,34 @@ static void every_truncation_is_noticed(void **state)
 static void a_value_cannot_be_moved_to_another_name(void **state)
 {
     struct world *world = *state;
-    TT_AUTO_BUF struct tt_buf sealed = {0};
+    TT_AUTO_BUF struct tt_buf encrypted = {0};
     struct tt_secret *plain = NULL;
-    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &sealed, NULL), 0);
+    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &encrypted, NULL), 0);
     assert_int_equal(tt_unseal(world->ring, TT_STR("/registry/secrets/other/db"),
-                               tt_buf_view(&sealed), &plain, NULL),
+                               tt_buf_view(&encrypted), &plain, NULL),
                      TT_ECORRUPT);
 }
 
 static void rotation_rewraps_and_then_needs_only_the_new_key(void **state)
 {
     struct world *world = *state;
-    TT_AUTO_BUF struct tt_buf sealed = {0};
+    TT_AUTO_BUF struct tt_buf encrypted = {0};
     TT_AUTO_BUF struct tt_buf rewrapped = {0};
     struct tt_secret *plain = NULL;
     uint64_t old_id = tt_seal_ring_active_id(world->ring);
     uint64_t id = 0;
-    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &sealed, NULL), 0);
+    assert_int_equal(tt_seal(world->ring, NAME, PLAIN, &encrypted, NULL), 0);
     assert_int_equal(tt_seal_root_create(world->path[1], NULL), 0);
     assert_int_equal(tt_seal_ring_add_file(world->ring, world->path[1], NULL), 0);
     assert_int_not_equal(tt_seal_ring_active_id(world->ring), old_id);
-    assert_unseals(world->ring, &sealed); /* the old key still decrypts */
-    assert_int_equal(tt_seal_rewrap(world->ring, NAME, tt_buf_view(&sealed), &rewrapped, NULL), 0);
+    assert_decrypts(world->ring, &encrypted); /* the old key still decrypts */
+    assert_int_equal(tt_seal_rewrap(world->ring, NAME, tt_buf_view(&encrypted), &rewrapped, NULL), 0);
     assert_true(tt_seal_key_id(tt_buf_view(&rewrapped), &id));
     assert_int_equal(id, tt_seal_ring_active_id(world->ring));
     TT_AUTO(tt_seal_ring) fresh = tt_seal_ring_new();
     assert_int_equal(tt_seal_ring_add_file(fresh, world->path[1], NULL), 0);
-    assert_unseals(fresh, &rewrapped);
-    assert_int_equal(tt_unseal(fresh, NAME, tt_buf_view(&sealed), &plain, NULL), TT_EUNAVAILABLE);
+    assert_decrypts(fresh, &rewrapped);
+    assert_int_equal(tt_unseal(fresh, NAME, tt_buf_view(&encrypted), &plain, NULL), TT_EUNAVAILABLE);
 }
 
 static void a_passphrase_and_its_salt_give_the_same_key_everywhere(void **state)
@@ -190,12 +190,12 @@ static void root_key_files_are_private_and_never_overwritten(void **state)
     assert_int_equal(tt_seal_ring_add_file(ring, world->path[3], NULL), TT_EINVALID);
 }
 
-static void without_a_root_key_nothing_is_sealed(void **state)
+static void encryption_fails_without_root_key(void **state)
 {
     (void)state;
     TT_AUTO(tt_seal_ring) ring = tt_seal_ring_new();
-    TT_AUTO_BUF struct tt_buf sealed = {0};
-    assert_int_equal(tt_seal(ring, NAME, PLAIN, &sealed, NULL), TT_EUNAVAILABLE);
+    TT_AUTO_BUF struct tt_buf encrypted = {0};
+    assert_int_equal(tt_seal(ring, NAME, PLAIN, &encrypted, NULL), TT_EUNAVAILABLE);
     assert_int_equal(tt_seal_ring_active_id(ring), 0);
 }
 
@@ -230,15 +230,15 @@ static void a_hardened_process_leaves_no_core(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SEAL_TEST(a_sealed_value_comes_back_and_hides_the_plain_one),
-        SEAL_TEST(empty_and_largest_values_seal),
+        SEAL_TEST(encrypted_value_round_trips_and_hides_plaintext),
+        SEAL_TEST(empty_and_largest_values_round_trip),
         SEAL_TEST(every_flipped_bit_is_noticed),
         SEAL_TEST(every_truncation_is_noticed),
         SEAL_TEST(a_value_cannot_be_moved_to_another_name),
         SEAL_TEST(rotation_rewraps_and_then_needs_only_the_new_key),
         SEAL_TEST(a_passphrase_and_its_salt_give_the_same_key_everywhere),
         SEAL_TEST(root_key_files_are_private_and_never_overwritten),
-        cmocka_unit_test(without_a_root_key_nothing_is_sealed),
+        cmocka_unit_test(encryption_fails_without_root_key),
         cmocka_unit_test(taking_a_secret_overwrites_its_source),
         cmocka_unit_test(a_hardened_process_leaves_no_core),
     };

@@ -9,11 +9,11 @@ static bool client_got_hello(void *ctx)
     return ((struct pair *)ctx)->client.received_size >= 5;
 }
 
-static void both_ends_know_each_other_and_talk(void **state)
+static void both_ends_authenticate_and_exchange_data(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    pair_connect(&pair, &world->door, world->client_tls, "127.0.0.1");
+    pair_connect(&pair, &world->acceptor, world->client_tls, "127.0.0.1");
     pair.server.echo = true;
     assert_int_equal(tt_tls_stream_write(pair.client.stream, TT_STR("hello")), 0); /* before open */
     assert_true(fixture_turn_until(&world->fixture, client_got_hello, &pair));
@@ -42,7 +42,7 @@ static void close_delivers_what_was_queued(void **state)
     struct pair pair;
     static char bytes[900000]; /* larger than the socket buffers */
     memset(bytes, 'x', sizeof bytes);
-    pair_connect(&pair, &world->door, world->client_tls, NULL);
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_int_equal(tt_tls_stream_write(pair.client.stream, tt_str(bytes, sizeof bytes)), 0);
     tt_tls_stream_close(pair.client.stream);
@@ -55,14 +55,14 @@ static void close_delivers_what_was_queued(void **state)
 
 struct slice {
     struct pair *pair;
-    size_t size_wanted; /* total bytes that the server must receive */
+    size_t target_size; /* total bytes that the server must receive */
     uint64_t until_ms;  /* monotonic */
 };
 
 static bool slice_is_read(void *ctx)
 {
     struct slice *slice = ctx;
-    return slice->pair->server.received_size >= slice->size_wanted || slice->pair->server.closed;
+    return slice->pair->server.received_size >= slice->target_size || slice->pair->server.closed;
 }
 
 static bool slice_time_is_up(void *ctx)
@@ -82,18 +82,18 @@ static void a_slow_reader_gets_everything_after_close(void **state)
     char *bytes = test_calloc(1, SIZE);
     struct tt_err err;
     tt_err_init(&err);
-    world->door.next = &pair.server;
+    world->acceptor.next = &pair.server;
     struct tt_tls_stream_config config = end_config(&pair.client, world->client_tls);
     config.write_queue_max = SIZE;
     fixture_must(tt_tls_stream_connect(&config, "127.0.0.1",
-                                       tt_tls_listener_port(world->door.listener),
+                                       tt_tls_listener_port(world->acceptor.listener),
                                        &pair.client.stream, &err),
                  &err);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_int_equal(tt_tls_stream_write(pair.client.stream, tt_str(bytes, SIZE)), 0);
     tt_tls_stream_close(pair.client.stream);
     while (!pair.server.closed && pair.server.received_size + SLICE < SIZE) {
-        slice.size_wanted = pair.server.received_size + SLICE;
+        slice.target_size = pair.server.received_size + SLICE;
         assert_true(fixture_turn_until(&world->fixture, slice_is_read, &slice));
         if (pair.server.stream != NULL) {
             tt_tls_stream_pause(pair.server.stream, true);
@@ -108,11 +108,11 @@ static void a_slow_reader_gets_everything_after_close(void **state)
     test_free(bytes);
 }
 
-static void abort_is_told_as_an_error(void **state)
+static void abort_is_reported_as_an_error(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    pair_connect(&pair, &world->door, world->client_tls, NULL);
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     tt_tls_stream_abort(pair.client.stream);
     assert_true(fixture_turn_until(&world->fixture, server_has_closed, &pair));
@@ -131,12 +131,12 @@ static bool is_stuck(void *ctx)
     return pair->server.received_size == 1;
 }
 
-static void a_full_queue_refuses_and_then_says_when_it_has_room(void **state)
+static void full_queue_is_busy_and_then_signals_writable(void **state)
 {
     struct world *world = *state;
     struct pair pair;
     static char bytes[1 << 20];
-    pair_connect(&pair, &world->door, world->client_tls, NULL);
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     assert_int_equal(tt_tls_stream_write(pair.client.stream, TT_STR("a")), 0);
     tt_tls_stream_flush(pair.client.stream);
@@ -169,13 +169,13 @@ static bool client_has_closed(void *ctx)
     return ((struct pair *)ctx)->client.closed;
 }
 
-static void a_client_refuses_a_server_of_another_name(void **state)
+static void client_rejects_server_name_mismatch(void **state)
 {
     struct world *world = *state;
     static const char *const names[] = {"10.1.2.3", "example.org", "spiffe://test/server/s2", "s1"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         struct pair pair;
-        pair_connect(&pair, &world->door, world->client_tls, names[i]);
+        pair_connect(&pair, &world->acceptor, world->client_tls, names[i]);
         assert_true(fixture_turn_until(&world->fixture, pair_is_closed, &pair));
         assert_true(pair.client.failed);
         assert_false(pair.client.opened);
@@ -189,7 +189,7 @@ static void a_server_is_found_by_name_and_by_identity(void **state)
     static const char *const names[] = {"localhost", "127.0.0.1", "spiffe://test/server/s1", "::1"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         struct pair pair;
-        pair_connect(&pair, &world->door, world->client_tls, names[i]);
+        pair_connect(&pair, &world->acceptor, world->client_tls, names[i]);
         assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
         pair_close(&pair);
     }
@@ -202,17 +202,17 @@ static void connecting_by_name_tries_every_address(void **state)
                         .client = {.fixture = &world->fixture}};
     struct tt_err err;
     tt_err_init(&err);
-    world->door.next = &pair.server;
+    world->acceptor.next = &pair.server;
     struct tt_tls_stream_config config = end_config(&pair.client, world->client_tls);
     fixture_must(tt_tls_stream_connect(&config, "localhost",
-                                       tt_tls_listener_port(world->door.listener),
+                                       tt_tls_listener_port(world->acceptor.listener),
                                        &pair.client.stream, &err),
                  &err);
     assert_true(fixture_turn_until(&world->fixture, pair_is_open, &pair));
     pair_close(&pair);
 }
 
-static void a_refused_connection_is_told_once_through_closed(void **state)
+static void refused_connection_is_reported_once(void **state)
 {
     struct world *world = *state;
     struct pair pair = {.client = {.fixture = &world->fixture}};
@@ -227,7 +227,7 @@ static void a_refused_connection_is_told_once_through_closed(void **state)
 }
 
 /* The listener never accepts, so TCP connects but the TLS handshake gets no response. */
-static void a_silent_peer_times_out(void **state)
+static void unresponsive_peer_times_out(void **state)
 {
     struct world *world = *state;
     struct pair pair = {.client = {.fixture = &world->fixture}};
@@ -250,11 +250,11 @@ static void a_silent_peer_times_out(void **state)
     assert_int_equal(close(fd), 0);
 }
 
-static void a_stream_closed_before_it_opened_says_so_without_error(void **state)
+static void close_before_open_reports_no_error(void **state)
 {
     struct world *world = *state;
     struct pair pair;
-    pair_connect(&pair, &world->door, world->client_tls, NULL);
+    pair_connect(&pair, &world->acceptor, world->client_tls, NULL);
     tt_tls_stream_close(pair.client.stream);
     assert_true(fixture_turn_until(&world->fixture, client_has_closed, &pair));
     assert_false(pair.client.failed);
@@ -262,22 +262,22 @@ static void a_stream_closed_before_it_opened_says_so_without_error(void **state)
         assert_true(fixture_turn_until(&world->fixture, server_has_closed, &pair));
         assert_true(pair.server.failed);
     }
-    world->door.next = NULL;
+    world->acceptor.next = NULL;
 }
 
-static void a_port_is_shared_only_when_asked(void **state)
+static void port_sharing_requires_opt_in(void **state)
 {
     struct world *world = *state;
     struct tt_err err;
     tt_err_init(&err);
-    uint16_t port = tt_tls_listener_port(world->door.listener);
+    uint16_t port = tt_tls_listener_port(world->acceptor.listener);
     struct tt_tls_listener *second = NULL;
     const struct tt_tls_listener_config config = {.loop = world->fixture.loop,
                                                   .host = "127.0.0.1",
                                                   .port = port,
                                                   .shared = true,
-                                                  .accepted = door_accepted,
-                                                  .ctx = &world->door};
+                                                  .accepted = acceptor_accepted,
+                                                  .ctx = &world->acceptor};
     assert_int_not_equal(tt_tls_listener_new(&config, &second, &err), TT_OK);
     assert_int_not_equal(tt_tls_port_check("127.0.0.1", port, &err), TT_OK);
     assert_null(second);
@@ -286,18 +286,18 @@ static void a_port_is_shared_only_when_asked(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_ends_know_each_other_and_talk),
+        cmocka_unit_test(both_ends_authenticate_and_exchange_data),
         cmocka_unit_test(close_delivers_what_was_queued),
         cmocka_unit_test(a_slow_reader_gets_everything_after_close),
-        cmocka_unit_test(abort_is_told_as_an_error),
-        cmocka_unit_test(a_full_queue_refuses_and_then_says_when_it_has_room),
-        cmocka_unit_test(a_client_refuses_a_server_of_another_name),
-        cmocka_unit_test(a_port_is_shared_only_when_asked),
+        cmocka_unit_test(abort_is_reported_as_an_error),
+        cmocka_unit_test(full_queue_is_busy_and_then_signals_writable),
+        cmocka_unit_test(client_rejects_server_name_mismatch),
+        cmocka_unit_test(port_sharing_requires_opt_in),
         cmocka_unit_test(a_server_is_found_by_name_and_by_identity),
         cmocka_unit_test(connecting_by_name_tries_every_address),
-        cmocka_unit_test(a_refused_connection_is_told_once_through_closed),
-        cmocka_unit_test(a_silent_peer_times_out),
-        cmocka_unit_test(a_stream_closed_before_it_opened_says_so_without_error),
+        cmocka_unit_test(refused_connection_is_reported_once),
+        cmocka_unit_test(unresponsive_peer_times_out),
+        cmocka_unit_test(close_before_open_reports_no_error),
     };
     return cmocka_run_group_tests(tests, world_up, world_down);
 }

@@ -12,84 +12,84 @@
 
 enum { MAX = 100 };
 
-struct hall {
-    struct tt_strangers *strangers;
-    struct tt_stranger all[MAX + 20];
+struct harness {
+    struct tt_unauth_set *tracker;
+    struct tt_unauth_conn all[MAX + 20];
 };
 
-static void up(struct hall *hall)
+static void up(struct harness *harness)
 {
-    hall->strangers = tt_strangers_new(MAX);
-    memset(hall->all, 0, sizeof hall->all);
+    harness->tracker = tt_unauth_set_new(MAX);
+    memset(harness->all, 0, sizeof harness->all);
 }
 
-static void down(struct hall *hall)
+static void down(struct harness *harness)
 {
-    for (size_t i = 0; i < sizeof hall->all / sizeof hall->all[0]; i++) {
-        tt_stranger_remove(&hall->all[i]);
+    for (size_t i = 0; i < sizeof harness->all / sizeof harness->all[0]; i++) {
+        tt_unauth_conn_remove(&harness->all[i]);
     }
-    assert_int_equal(tt_strangers_count(hall->strangers), 0);
-    tt_strangers_free(hall->strangers);
+    assert_int_equal(tt_unauth_set_count(harness->tracker), 0);
+    tt_unauth_set_free(harness->tracker);
 }
 
 /* Adds the connection in `slot` and returns the slot of the evicted connection, or -1. */
-static int come(struct hall *hall, size_t who, const char *remote)
+static int add_connection(struct harness *harness, size_t slot, const char *remote)
 {
-    struct tt_stranger *leaver = tt_strangers_add(hall->strangers, &hall->all[who], remote);
-    return leaver ? (int)(leaver - hall->all) : -1;
+    struct tt_unauth_conn *evicted = tt_unauth_set_add(harness->tracker, &harness->all[slot], remote);
+    return evicted ? (int)(evicted - harness->all) : -1;
 }
 
-static void the_largest_crowd_makes_room(void **state)
+static void eviction_targets_busiest_network(void **state)
 {
     (void)state;
-    struct hall hall;
-    up(&hall);
-    assert_int_equal(come(&hall, 0, "10.0.0.1:1"), -1);
-    assert_int_equal(come(&hall, 1, "10.0.0.2:1"), -1);
+    struct harness harness;
+    up(&harness);
+    assert_int_equal(add_connection(&harness, 0, "10.0.0.1:1"), -1);
+    assert_int_equal(add_connection(&harness, 1, "10.0.0.2:1"), -1);
     for (size_t i = 2; i < MAX; i++) { /* one host using many addresses of its /64 */
         char remote[TT_REMOTE_SIZE];
         (void)snprintf(remote, sizeof remote, "[2001:db8:0:1::%zx]:77", i);
-        assert_int_equal(come(&hall, i, remote), -1);
+        assert_int_equal(add_connection(&harness, i, remote), -1);
     }
-    assert_int_equal(come(&hall, MAX, "10.0.0.3:1"), 2);
-    tt_stranger_progress(&hall.all[3]);
-    assert_int_equal(come(&hall, MAX + 1, "[2001:db8:0:1:5::]:1"), 4);
-    assert_int_equal(tt_strangers_count(hall.strangers), MAX);
-    tt_stranger_remove(&hall.all[50]); /* it has authenticated */
-    assert_int_equal(come(&hall, MAX + 2, "10.0.0.4:1"), -1);
-    down(&hall);
+    assert_int_equal(add_connection(&harness, MAX, "10.0.0.3:1"), 2);
+    tt_unauth_conn_progress(&harness.all[3]);
+    assert_int_equal(add_connection(&harness, MAX + 1, "[2001:db8:0:1:5::]:1"), 4);
+    assert_int_equal(tt_unauth_set_count(harness.tracker), MAX);
+    tt_unauth_conn_remove(&harness.all[50]); /* it has authenticated */
+    assert_int_equal(add_connection(&harness, MAX + 2, "10.0.0.4:1"), -1);
+    down(&harness);
 }
 
-static void alone_the_one_without_progress_for_longest_goes(void **state)
+static void longest_idle_connection_is_evicted_on_tie(void **state)
 {
     (void)state;
-    struct hall hall;
-    up(&hall);
+    struct harness harness;
+    up(&harness);
     for (size_t i = 0; i < MAX; i++) {
         char remote[TT_REMOTE_SIZE];
         (void)snprintf(remote, sizeof remote, "10.0.1.%zu:1", i);
-        assert_int_equal(come(&hall, i, remote), -1);
+        assert_int_equal(add_connection(&harness, i, remote), -1);
     }
-    tt_stranger_progress(&hall.all[0]);
-    assert_int_equal(come(&hall, MAX, "10.0.2.1:1"), 1);
-    down(&hall);
+    tt_unauth_conn_progress(&harness.all[0]);
+    assert_int_equal(add_connection(&harness, MAX, "10.0.2.1:1"), 1);
+    down(&harness);
 }
 
-static void who_never_said_a_word_goes_first(void **state)
+static void connection_without_data_is_evicted_first(void **state)
 {
     (void)state;
-    struct hall hall;
-    up(&hall);
+    struct harness harness;
+    up(&harness);
     for (size_t i = 0; i < MAX; i++) {
-        assert_int_equal(come(&hall, i, "10.0.0.1:1"), -1);
-        (void)(i == 20 || tt_stranger_may_step(&hall.all[i], i));
+        assert_int_equal(add_connection(&harness, i, "10.0.0.1:1"), -1);
+        (void)(i == 20 || tt_unauth_conn_may_step(&harness.all[i], i));
     }
-    assert_int_equal(come(&hall, MAX, "10.0.0.1:1"), 20);
-    assert_int_equal(come(&hall, MAX + 1, "10.0.0.2:1"), 0); /* the newest connection is spared */
-    down(&hall);
+    assert_int_equal(add_connection(&harness, MAX, "10.0.0.1:1"), 20);
+    assert_int_equal(add_connection(&harness, MAX + 1, "10.0.0.2:1"), 0); /* the newest connection is spared */
+    down(&harness);
 }
 
-static void a_network_is_an_address_or_a_64(void **state)
+static void network_is_ipv4_address_or_ipv6_prefix(void **state)
 {
     (void)state;
     assert_true(tt_remote_network("10.0.0.1:5") == tt_remote_network("10.0.0.1:65535"));
@@ -100,31 +100,31 @@ static void a_network_is_an_address_or_a_64(void **state)
     assert_true(tt_remote_network("?:5") == 0 && tt_remote_network("") == 0);
 }
 
-static void handshakes_leave_time_for_others(void **state)
+static void handshakes_per_turn_are_limited(void **state)
 {
     (void)state;
-    struct hall hall;
-    up(&hall);
+    struct harness harness;
+    up(&harness);
     unsigned steps = 0;
     for (size_t i = 0; i < MAX; i++) {
-        (void)come(&hall, i, "10.0.0.1:1");
-        steps += tt_stranger_may_step(&hall.all[i], 1);
+        (void)add_connection(&harness, i, "10.0.0.1:1");
+        steps += tt_unauth_conn_may_step(&harness.all[i], 1);
     }
     assert_in_range(steps, 1, 10);
-    assert_true(tt_stranger_may_step(&hall.all[0], 2));
-    tt_stranger_remove(&hall.all[1]);
-    assert_true(tt_stranger_may_step(&hall.all[1], 1)); /* untracked connections are not throttled */
-    down(&hall);
+    assert_true(tt_unauth_conn_may_step(&harness.all[0], 2));
+    tt_unauth_conn_remove(&harness.all[1]);
+    assert_true(tt_unauth_conn_may_step(&harness.all[1], 1)); /* untracked connections are not throttled */
+    down(&harness);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_largest_crowd_makes_room),
-        cmocka_unit_test(alone_the_one_without_progress_for_longest_goes),
-        cmocka_unit_test(who_never_said_a_word_goes_first),
-        cmocka_unit_test(a_network_is_an_address_or_a_64),
-        cmocka_unit_test(handshakes_leave_time_for_others),
+        cmocka_unit_test(eviction_targets_busiest_network),
+        cmocka_unit_test(longest_idle_connection_is_evicted_on_tie),
+        cmocka_unit_test(connection_without_data_is_evicted_first),
+        cmocka_unit_test(network_is_ipv4_address_or_ipv6_prefix),
+        cmocka_unit_test(handshakes_per_turn_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,7 @@ struct world {
     struct fixture fixture;
     struct tt_tls_context *server_tls;
     struct tt_tls_context *client_tls;
-    struct door door;
+    struct acceptor acceptor;
 };
 
 static inline int world_up(void **state)
@@ -21,7 +21,7 @@ static inline int world_up(void **state)
     fixture_up(&world->fixture);
     world->server_tls = fixture_context(&world->fixture, true, "server");
     world->client_tls = fixture_context(&world->fixture, false, "user");
-    door_open(&world->door, &world->fixture, world->server_tls);
+    acceptor_open(&world->acceptor, &world->fixture, world->server_tls);
     *state = world;
     return 0;
 }
@@ -29,7 +29,7 @@ static inline int world_up(void **state)
 static inline int world_down(void **state)
 {
     struct world *world = *state;
-    door_close(&world->door);
+    acceptor_close(&world->acceptor);
     tt_tls_context_unref(world->server_tls);
     tt_tls_context_unref(world->client_tls);
     fixture_down(&world->fixture);

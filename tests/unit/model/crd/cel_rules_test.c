@@ -28,22 +28,22 @@ static int teardown(void **state)
 static yyjson_mut_val *parse(struct tt_arena *arena, const char *text)
 {
     yyjson_mut_doc *doc = NULL;
-    if (text != NULL && tt_json_parse(arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc,
+    if (text != NULL && tt_json_parse(arena, tt_str_c(text), TT_JSON_DUPLICATES_REJECT, NULL, &doc,
                                       NULL) != TT_OK) {
         fail_msg("%s", text);
     }
     return text != NULL ? yyjson_mut_doc_get_root(doc) : NULL;
 }
 
-static void assert_cause(const struct tt_issues *causes, const char *wanted, const char *about)
+static void assert_cause(const struct tt_issues *causes, const char *expected, const char *about)
 {
     char found[1024] = "";
     if (causes->count > 0) {
         (void)snprintf(found, sizeof found, "%.*s: %.*s", TT_STR_ARG(causes->items[0].field),
                        TT_STR_ARG(causes->items[0].message));
     }
-    if (wanted[0] == '\0' ? found[0] != '\0' : strstr(found, wanted) == NULL) {
-        fail_msg("%s: \"%s\" instead of \"%s\"", about, found, wanted);
+    if (expected[0] == '\0' ? found[0] != '\0' : strstr(found, expected) == NULL) {
+        fail_msg("%s: \"%s\" instead of \"%s\"", about, found, expected);
     }
 }
 
@@ -103,8 +103,8 @@ static void rules_hold_for_values_and_changes(void **state)
         (void)snprintf(old, sizeof old, "{\"spec\":%s}", cases[i].old ? cases[i].old : "null");
         yyjson_mut_val *schema = parse(arena, json);
         tt_issues_init(&causes, arena);
-        assert_true(schema_rules_read(arena, schema, &rules));
-        schema_rules_judge(&causes, &rules, schema, parse(arena, now),
+        assert_true(schema_rules_compile(arena, schema, &rules));
+        schema_rules_evaluate(&causes, &rules, schema, parse(arena, now),
                            cases[i].old != NULL ? parse(arena, old) : NULL, &work);
         assert_cause(&causes, cases[i].cause, now);
     }
@@ -121,18 +121,18 @@ static void all_rules_share_one_budget(void **state)
         parse(arena,
               "{\"type\":\"array\",\"items\":{\"type\":\"string\",\"x-kubernetes-validations\":[{"
               "\"rule\":\"[1,2,3,4,5,6,7,8,9].all(a, [1,2,3,4,5,6,7,8,9].all(b, a + b > 0))\"}]}}");
-    assert_true(schema_rules_read(arena, schema, &rules));
+    assert_true(schema_rules_compile(arena, schema, &rules));
     tt_issues_init(&causes, arena);
-    schema_rules_judge(&causes, &rules, schema, parse(arena, "[\"a\"]"), NULL, &work);
+    schema_rules_evaluate(&causes, &rules, schema, parse(arena, "[\"a\"]"), NULL, &work);
     assert_int_equal(causes.count, 0);
-    schema_rules_judge(&causes, &rules, schema,
+    schema_rules_evaluate(&causes, &rules, schema,
                        parse(arena, "[\"a\",\"b\",\"c\",\"d\",\"e\",\"f\",\"g\",\"h\"]"), NULL,
                        &work);
     assert_int_equal(causes.count, 1); /* stops at the first rule over budget */
     assert_cause(&causes, "running out of cost budget", "budget");
 }
 
-static void rules_that_cannot_be_meant_are_refused(void **state)
+static void invalid_rules_are_rejected(void **state)
 {
     static const struct {
         const char *rules, *cause; /* for .spec; cause is "" if accepted */
@@ -170,7 +170,7 @@ static void rules_that_cannot_be_meant_are_refused(void **state)
     }
 }
 
-static void the_old_item_of_a_plain_list_is_not_known(void **state)
+static void old_self_is_rejected_in_unkeyed_list(void **state)
 {
     struct tt_arena *arena = *state;
     struct tt_issues causes;
@@ -188,8 +188,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rules_hold_for_values_and_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(all_rules_share_one_budget, setup, teardown),
-        cmocka_unit_test_setup_teardown(rules_that_cannot_be_meant_are_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_old_item_of_a_plain_list_is_not_known, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_rules_are_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(old_self_is_rejected_in_unkeyed_list, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

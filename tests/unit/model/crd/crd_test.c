@@ -79,7 +79,7 @@ static int create(struct fixture *f, const struct tt_kind *kind, const char *jso
 
 #define OBJECT(spec) "{\"metadata\":{\"name\":\"x\"},\"spec\":{" spec "}}"
 
-static void objects_get_defaults_and_lose_what_no_schema_has(void **state)
+static void objects_are_defaulted_and_pruned(void **state)
 {
     struct fixture *f = *state;
     struct tt_object object;
@@ -99,7 +99,7 @@ static void objects_get_defaults_and_lose_what_no_schema_has(void **state)
                         "\"name\":\"a\",\"weight\":1}],\"replicas\":3,\"mode\":\"fast\"}");
 }
 
-static void values_are_refused_with_their_path(void **state)
+static void invalid_values_are_rejected_with_their_path(void **state)
 {
     static const struct {
         const char *spec, *field, *message;
@@ -131,7 +131,7 @@ static void values_are_refused_with_their_path(void **state)
     }
 }
 
-static void definitions_that_cannot_be_served_are_refused(void **state)
+static void invalid_definitions_are_rejected(void **state)
 {
     static const struct {
         const char *json, *field;
@@ -172,7 +172,7 @@ static void definitions_that_cannot_be_served_are_refused(void **state)
 }
 
 /* Each item is cheap to validate, but all together would take minutes. */
-static void no_schema_holds_up_a_check(void **state)
+static void validation_work_is_bounded(void **state)
 {
     struct fixture *f = *state;
     struct tt_object object;
@@ -221,7 +221,7 @@ static void a_name_belongs_to_the_older_definition(void **state)
     tt_kinds_unref(kinds);
 }
 
-static void tables_and_documents_show_what_was_defined(void **state)
+static void tables_and_openapi_reflect_the_definition(void **state)
 {
     struct fixture *f = *state;
     struct tt_str cells[3];
@@ -250,7 +250,7 @@ static void tables_and_documents_show_what_was_defined(void **state)
     assert_string_not_equal(before, after);
 }
 
-static void an_object_is_shown_as_the_version_that_is_asked_for(void **state)
+static void object_is_served_in_requested_version(void **state)
 {
     struct fixture *f = *state;
     define(f, spec_schema, 7);
@@ -264,7 +264,7 @@ static void an_object_is_shown_as_the_version_that_is_asked_for(void **state)
     assert_true(tt_str_starts(tt_str_skip(text, splice), TT_STR("\"name\"")));
 }
 
-static void what_was_stored_before_shows_new_defaults(void **state)
+static void older_objects_get_new_defaults_on_read(void **state)
 {
     struct fixture *f = *state;
     define(f, spec_schema, 7);
@@ -279,7 +279,7 @@ static void what_was_stored_before_shows_new_defaults(void **state)
     assert_ptr_equal(text.ptr, stored); /* newer than the definition: nothing to default */
 }
 
-static void what_other_versions_are_stays_here(void **state)
+static void stored_conversions_are_not_exposed(void **state)
 {
     struct fixture *f = *state;
     define(f, spec_schema, 7);
@@ -307,7 +307,7 @@ static void what_other_versions_are_stays_here(void **state)
 
 /* A status update leaves the spec unchanged, so validation must apply the defaults that the stored
  * spec lacks. */
-static void a_status_counts_on_defaults_that_came_later(void **state)
+static void status_update_validates_with_new_defaults(void **state)
 {
     static const char definition[] =
         CRONTAB("{\"type\":\"object\",\"minProperties\":2,\"properties\":{\"cron\":{\"type\":"
@@ -339,16 +339,16 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(objects_get_defaults_and_lose_what_no_schema_has),
-        T(values_are_refused_with_their_path),
-        T(definitions_that_cannot_be_served_are_refused),
-        T(no_schema_holds_up_a_check),
+        T(objects_are_defaulted_and_pruned),
+        T(invalid_values_are_rejected_with_their_path),
+        T(invalid_definitions_are_rejected),
+        T(validation_work_is_bounded),
         T(a_name_belongs_to_the_older_definition),
-        T(tables_and_documents_show_what_was_defined),
-        T(an_object_is_shown_as_the_version_that_is_asked_for),
-        T(what_was_stored_before_shows_new_defaults),
-        T(what_other_versions_are_stays_here),
-        T(a_status_counts_on_defaults_that_came_later),
+        T(tables_and_openapi_reflect_the_definition),
+        T(object_is_served_in_requested_version),
+        T(older_objects_get_new_defaults_on_read),
+        T(stored_conversions_are_not_exposed),
+        T(status_update_validates_with_new_defaults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

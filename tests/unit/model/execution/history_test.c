@@ -16,19 +16,19 @@ struct bench {
     struct tt_arena *arena;
     struct tt_object object;
     struct tt_journal journal;
-    struct tt_buf told;
+    struct tt_buf output;
 };
 
 static int setup(void **state)
 {
     struct bench *b = TT_NEW(struct bench);
     b->arena = b->object.arena = tt_arena_new(1 << 16, 1 << 24);
-    assert_int_equal(tt_json_parse(b->arena, tt_str_c(execution), TT_JSON_DUPLICATES_REFUSE, NULL,
+    assert_int_equal(tt_json_parse(b->arena, tt_str_c(execution), TT_JSON_DUPLICATES_REJECT, NULL,
                                    &b->object.doc, NULL),
                      TT_OK);
     b->object.root = yyjson_mut_doc_get_root(b->object.doc);
     tt_journal_open(&b->journal, &b->object, 5000);
-    tt_buf_init(&b->told, 1 << 20);
+    tt_buf_init(&b->output, 1 << 20);
     *state = b;
     return 0;
 }
@@ -37,7 +37,7 @@ static int teardown(void **state)
 {
     struct bench *b = *state;
     tt_journal_close(&b->journal);
-    tt_buf_fini(&b->told);
+    tt_buf_fini(&b->output);
     tt_arena_free(b->arena);
     tt_free(b);
     return 0;
@@ -47,26 +47,26 @@ static yyjson_mut_val *value(struct bench *b, const char *json)
 {
     yyjson_mut_doc *doc;
     assert_int_equal(
-        tt_json_parse(b->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+        tt_json_parse(b->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
         TT_OK);
     return yyjson_mut_doc_get_root(doc);
 }
 
-static int tell(struct bench *b, struct tt_str row)
+static int render(struct bench *b, struct tt_str row)
 {
     yyjson_doc *doc;
     assert_int_equal(tt_json_read(b->arena, tt_str_c(execution), &doc, NULL), TT_OK);
-    return tt_journal_tell(&b->told, row, yyjson_doc_get_root(doc), NULL, b->arena, NULL);
+    return tt_journal_expand(&b->output, row, yyjson_doc_get_root(doc), NULL, b->arena, NULL);
 }
 
-static void assert_told(const struct bench *b, const char *wanted)
+static void assert_output(const struct bench *b, const char *expected)
 {
-    if (!tt_str_eq_c(tt_buf_view(&b->told), wanted)) {
-        fail_msg("%.*s, not %s", TT_STR_ARG(tt_buf_view(&b->told)), wanted);
+    if (!tt_str_eq_c(tt_buf_view(&b->output), expected)) {
+        fail_msg("%.*s, not %s", TT_STR_ARG(tt_buf_view(&b->output)), expected);
     }
 }
 
-static void the_first_input_is_that_of_the_object(void **state)
+static void initial_input_is_read_from_the_object(void **state)
 {
     struct bench *b = *state;
     struct tt_asl_event events[] = {
@@ -89,8 +89,8 @@ static void the_first_input_is_that_of_the_object(void **state)
     assert_true(tt_journal_step(&b->journal, &now));
     struct tt_str row = tt_buf_view(tt_journal_row(&b->journal));
     assert_true(tt_str_find_str(row, TT_STR("[7]")) < 0); /* the input is stored only in the object */
-    assert_int_equal(tell(b, row), TT_OK);
-    assert_told(b,
+    assert_int_equal(render(b, row), TT_OK);
+    assert_output(b,
                 "{\"id\":1,\"previous\":0,\"timeMs\":5000,\"type\":\"ExecutionStarted\",\"key\":"
                 "\"executionStartedEventDetails\",\"details\":{\"roleArn\":\"r\",\"input\":[7]}},"
                 "{\"id\":2,\"previous\":0,\"timeMs\":5000,\"type\":\"PassStateEntered\",\"key\":"
@@ -101,7 +101,7 @@ static void the_first_input_is_that_of_the_object(void **state)
 }
 
 /* Uses the row format from before ADR 0135. */
-static void rows_of_old_speak_for_themselves(void **state)
+static void legacy_rows_are_returned_unchanged(void **state)
 {
     struct bench *b = *state;
     static const char old[] =
@@ -110,13 +110,13 @@ static void rows_of_old_speak_for_themselves(void **state)
         "\"input\":{\"a\":1}}}";
     char row[300];
     (void)snprintf(row, sizeof row, "{\"events\":[%s]}", old);
-    assert_int_equal(tell(b, tt_str_c(row)), TT_OK);
-    assert_told(b, old);
-    assert_int_equal(tell(b, TT_STR("{\"event\":[]}")), TT_ECORRUPT);
+    assert_int_equal(render(b, tt_str_c(row)), TT_OK);
+    assert_output(b, old);
+    assert_int_equal(render(b, TT_STR("{\"event\":[]}")), TT_ECORRUPT);
 }
 
 /* Asserts the event IDs on a page over two rows, and the start of the next page. */
-static void assert_page(struct bench *b, struct tt_journal_page page, const char *wanted)
+static void assert_page(struct bench *b, struct tt_journal_page page, const char *expected)
 {
     static const char *const rows[] = {
         "{\"timeMs\":1,\"events\":[{\"id\":3,\"type\":\"A\"},{\"id\":4,\"type\":\"A\"}]}",
@@ -125,14 +125,14 @@ static void assert_page(struct bench *b, struct tt_journal_page page, const char
     yyjson_doc *doc = NULL;
     size_t i, count;
     yyjson_val *event;
-    tt_buf_reset(&b->told);
-    tt_buf_char(&b->told, '[');
+    tt_buf_reset(&b->output);
+    tt_buf_char(&b->output, '[');
     for (size_t row = 0; row < 2; row++) {
         struct tt_str text = tt_str_c(rows[page.is_reverse ? 1 - row : row]);
-        assert_int_equal(tt_journal_tell(&b->told, text, NULL, &page, b->arena, NULL), TT_OK);
+        assert_int_equal(tt_journal_expand(&b->output, text, NULL, &page, b->arena, NULL), TT_OK);
     }
-    tt_buf_char(&b->told, ']');
-    assert_int_equal(tt_json_read(b->arena, tt_buf_view(&b->told), &doc, NULL), TT_OK);
+    tt_buf_char(&b->output, ']');
+    assert_int_equal(tt_json_read(b->arena, tt_buf_view(&b->output), &doc, NULL), TT_OK);
     yyjson_arr_foreach(yyjson_doc_get_root(doc), i, count, event)
     {
         size_t size = strlen(ids);
@@ -140,7 +140,7 @@ static void assert_page(struct bench *b, struct tt_journal_page page, const char
     }
     size_t size = strlen(ids);
     (void)snprintf(ids + size, sizeof ids - size, "then %d", (int)page.next);
-    assert_string_equal(ids, wanted);
+    assert_string_equal(ids, expected);
 }
 
 static void a_history_is_read_page_by_page(void **state)
@@ -158,20 +158,20 @@ static void a_history_is_read_page_by_page(void **state)
     assert_page(b, page, "7 then 5");
 }
 
-static void what_is_over_is_cold(void **state)
+static void finished_executions_are_cold(void **state)
 {
     struct bench *b = *state;
     const struct tt_asl_outcome runs = {.status = TT_ASL_RUNNING};
     const struct tt_asl_outcome fails = {.status = TT_ASL_FAILED, .error = TT_STR("E")};
     const struct tt_str key = TT_STR("o/workflow.tutti.dev/executions/default/e");
     assert_true(tt_journal_phase(&b->journal, &runs));
-    tt_json_mut_write(&b->told, b->object.root);
-    assert_false(tt_journal_is_cold(key, tt_buf_view(&b->told)));
-    tt_buf_reset(&b->told);
+    tt_json_mut_write(&b->output, b->object.root);
+    assert_false(tt_journal_is_cold(key, tt_buf_view(&b->output)));
+    tt_buf_reset(&b->output);
     assert_true(tt_journal_phase(&b->journal, &fails));
-    tt_json_mut_write(&b->told, b->object.root);
-    assert_true(tt_journal_is_cold(key, tt_buf_view(&b->told)));
-    assert_false(tt_journal_is_cold(TT_STR("o/batch/jobs/default/e"), tt_buf_view(&b->told)));
+    tt_json_mut_write(&b->output, b->object.root);
+    assert_true(tt_journal_is_cold(key, tt_buf_view(&b->output)));
+    assert_false(tt_journal_is_cold(TT_STR("o/batch/jobs/default/e"), tt_buf_view(&b->output)));
     assert_true(tt_journal_is_cold(TT_STR("t/histories/u.000000000001"), TT_STR("{}")));
     assert_false(tt_journal_is_cold(TT_STR("t/executions/1.u.state"), TT_STR("{}")));
 }
@@ -179,10 +179,10 @@ static void what_is_over_is_cold(void **state)
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test_setup_teardown(what_is_over_is_cold, setup, teardown),
+        cmocka_unit_test_setup_teardown(finished_executions_are_cold, setup, teardown),
         cmocka_unit_test_setup_teardown(a_history_is_read_page_by_page, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_first_input_is_that_of_the_object, setup, teardown),
-        cmocka_unit_test_setup_teardown(rows_of_old_speak_for_themselves, setup, teardown),
+        cmocka_unit_test_setup_teardown(initial_input_is_read_from_the_object, setup, teardown),
+        cmocka_unit_test_setup_teardown(legacy_rows_are_returned_unchanged, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

@@ -58,7 +58,7 @@ static void rule_names_are_unique(void **state)
 {
     (void)state;
     for (const struct tt_area *const *area = kinds_areas; *area != NULL; area++) {
-        for (const struct tt_rule *const *table = (*area)->rules; *table != NULL; table++) {
+        for (const struct tt_rule *const *table = (*area)->validators; *table != NULL; table++) {
             for (const struct tt_rule *rule = *table; rule->name != NULL; rule++) {
                 assert_ptr_equal(kinds_rule(tt_str_c(rule->name)), rule);
             }

@@ -7,7 +7,7 @@
 static const struct {
     const char *file;               /* relative to tests/golden/kinds */
     const char *api_version, *kind;
-} books[] = {
+} suites[] = {
     {"policies.json", "networking.k8s.io/v1", "NetworkPolicy"},
     {"placements.json", "site.tutti.dev/v1", "Placement"},
     {"record_sets.json", "dns.tutti.dev/v1", "DNSRecordSet"},
@@ -39,9 +39,9 @@ static int check(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *
 static void check_case(struct fixture *f, const struct tt_kind *kind, yyjson_mut_val *golden)
 {
     struct tt_str types = tt_json_mut_get_str(golden, "types"); /* expected default policyTypes */
-    struct tt_str says = tt_json_mut_get_str(golden, "says");
+    struct tt_str message = tt_json_mut_get_str(golden, "says");
     int r = check(f, kind, golden);
-    if (says.len == 0) {
+    if (message.len == 0) {
         assert_int_equal(r, TT_OK);
         assert_true(types.len == 0 || tt_str_eq(tt_buf_view(&f->buf), types));
         return;
@@ -49,35 +49,35 @@ static void check_case(struct fixture *f, const struct tt_kind *kind, yyjson_mut
     assert_int_equal(r, TT_EINVALID);
     assert_int_equal(f->issues.count, 1);
     assert_true(tt_str_eq(f->issues.items[0].field, tt_json_mut_get_str(golden, "field")));
-    assert_true(tt_str_find_str(f->issues.items[0].message, says) >= 0);
+    assert_true(tt_str_find_str(f->issues.items[0].message, message) >= 0);
 }
 
-static void each_spec_says_one_thing(void **state)
+static void each_invalid_spec_has_one_issue(void **state)
 {
     struct fixture *f = *state;
-    for (size_t book = 0; book < sizeof books / sizeof books[0]; book++) {
-        TT_AUTO_FREE char *path = tt_xasprintf("tests/golden/kinds/%s", books[book].file);
+    for (size_t suite = 0; suite < sizeof suites / sizeof suites[0]; suite++) {
+        TT_AUTO_FREE char *path = tt_xasprintf("tests/golden/kinds/%s", suites[suite].file);
         const struct tt_kind *kind =
-            tt_kinds_kind(f->kinds, tt_str_c(books[book].api_version), tt_str_c(books[book].kind));
+            tt_kinds_kind(f->kinds, tt_str_c(suites[suite].api_version), tt_str_c(suites[suite].kind));
         struct tt_buf file = {0};
         yyjson_mut_doc *doc = NULL;
         size_t i, n;
         yyjson_mut_val *golden;
         assert_int_equal(tt_file_read(path, 1 << 20, &file, &f->err), TT_OK);
-        assert_int_equal(tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REFUSE,
+        assert_int_equal(tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REJECT,
                                        NULL, &doc, &f->err),
                          TT_OK);
         tt_buf_fini(&file);
         yyjson_mut_arr_foreach(yyjson_mut_doc_get_root(doc), i, n, golden)
         {
-            print_message("%s %zu\n", books[book].file, i);
+            print_message("%s %zu\n", suites[suite].file, i);
             check_case(f, kind, golden);
         }
         assert_true(n > 0);
     }
 }
 
-static void records_that_fit_into_no_update_are_refused(void **state)
+static void records_too_large_for_an_update_are_rejected(void **state)
 {
     struct fixture *f = *state;
     yyjson_mut_doc *doc = NULL;
@@ -88,7 +88,7 @@ static void records_that_fit_into_no_update_are_refused(void **state)
         "\"field\":\"spec.values\",\"says\":\"bytes together\"}",
         1, 2, 3, 4, 5);
     assert_int_equal(
-        tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+        tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err),
         TT_OK);
     check_case(f, tt_kinds_kind(f->kinds, TT_STR("dns.tutti.dev/v1"), TT_STR("DNSRecordSet")),
                yyjson_mut_doc_get_root(doc));
@@ -97,8 +97,8 @@ static void records_that_fit_into_no_update_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_spec_says_one_thing, setup, teardown),
-        cmocka_unit_test_setup_teardown(records_that_fit_into_no_update_are_refused, setup,
+        cmocka_unit_test_setup_teardown(each_invalid_spec_has_one_issue, setup, teardown),
+        cmocka_unit_test_setup_teardown(records_too_large_for_an_update_are_rejected, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

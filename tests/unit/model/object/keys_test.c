@@ -51,7 +51,7 @@ static void list_prefixes_end_with_a_separator(void **state)
     assert_string_equal(buf.ptr, "o/core/pods/default/");
 }
 
-static void a_slash_in_a_name_is_refused(void **state)
+static void slash_in_name_is_rejected(void **state)
 {
     (void)state;
     TT_AUTO_BUF struct tt_buf buf;
@@ -83,7 +83,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(object_keys_round_trip),
         cmocka_unit_test(list_prefixes_end_with_a_separator),
-        cmocka_unit_test(a_slash_in_a_name_is_refused),
+        cmocka_unit_test(slash_in_name_is_rejected),
         cmocka_unit_test(foreign_keys_do_not_parse),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

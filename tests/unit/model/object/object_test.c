@@ -121,7 +121,7 @@ static void unknown_fields_are_named_by_path(void **state)
     assert_int_equal(f->issues.count, 0);
 }
 
-static void wrong_types_are_refused_with_the_field(void **state)
+static void wrong_types_are_rejected_with_the_field(void **state)
 {
     struct fixture *f = *state;
     struct tt_object object;
@@ -231,7 +231,7 @@ static void assert_tolerated(struct fixture *f, const char *tolerations, const c
     assert_valid(f, &object);
 }
 
-static void a_pod_tolerates_a_node_in_trouble_for_five_minutes(void **state)
+static void pod_tolerates_unready_node_for_five_minutes(void **state)
 {
     struct fixture *f = *state;
     assert_tolerated(f, "", "300", 2);
@@ -247,7 +247,7 @@ static void a_pod_tolerates_a_node_in_trouble_for_five_minutes(void **state)
 }
 
 /* A default must not replace an explicit zero. */
-static void a_zero_that_means_something_stays(void **state)
+static void explicit_zero_is_not_defaulted(void **state)
 {
     struct fixture *f = *state;
     struct tt_object object = created(
@@ -388,7 +388,7 @@ static void a_secret_may_have_many_keys(void **state)
     assert_true(tt_str_eq_c(tt_json_mut_get_str(object.root, "data.k29999"), "Yg=="));
 }
 
-static void a_container_asks_for_few_kinds_of_resources(void **state)
+static void resource_names_per_container_are_limited(void **state)
 {
     struct fixture *f = *state;
     TT_AUTO_BUF struct tt_buf text;
@@ -483,11 +483,11 @@ static void generation_follows_spec_and_only_spec(void **state)
 
 /* A node's agent writes the status of its volumes and must not be able to store anything else
  * there. */
-static void whoever_reports_about_a_volume_notes_nothing_beside_it(void **state)
+static void volume_status_update_drops_annotations(void **state)
 {
     static const struct {
         const char *kind;
-        bool is_taken;    /* the status update's annotation is stored */
+        bool is_stored;    /* the status update's annotation is stored */
     } cases[] = {{"PersistentVolume", false}, {"PersistentVolumeClaim", true}};
     struct fixture *f = *state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -498,7 +498,7 @@ static void whoever_reports_about_a_volume_notes_nothing_beside_it(void **state)
             updated(f, &old, "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"b\":\"c\"}}}",
                     TT_PART_STATUS);
         assert_int_equal(tt_json_mut_get(next.root, "metadata.annotations") != NULL,
-                         cases[i].is_taken);
+                         cases[i].is_stored);
     }
 }
 
@@ -521,7 +521,7 @@ static void server_fields_survive_an_update(void **state)
     assert_int_equal(tt_object_prepare_update(&object, &old, TT_PART_MAIN, &f->err), TT_ECONFLICT);
 }
 
-static void immutable_fields_stay(void **state)
+static void immutable_fields_cannot_change(void **state)
 {
     struct fixture *f = *state;
     struct tt_object first =
@@ -545,7 +545,7 @@ static void immutable_fields_stay(void **state)
 }
 
 /* The spec was stored before validation rejected it. */
-static void a_placement_may_keep_the_spec_that_it_has(void **state)
+static void placement_validation_is_ratcheted(void **state)
 {
     static const char json[] =
         "{\"metadata\":{\"name\":\"p\",\"labels\":{\"now\":\"%s\"}},\"spec\":{\"selector\":{},"
@@ -567,7 +567,7 @@ static void a_placement_may_keep_the_spec_that_it_has(void **state)
 }
 
 /* ServerPool names could contain dots in earlier versions. */
-static void an_object_may_keep_the_name_that_it_has(void **state)
+static void name_validation_is_ratcheted(void **state)
 {
     static const char json[] =
         "{\"metadata\":{\"name\":\"web.eu\"},\"spec\":{\"server\":{\"provider\":\"p\"}}}";
@@ -582,7 +582,7 @@ static void an_object_may_keep_the_name_that_it_has(void **state)
 }
 
 /* Earlier versions did not validate the definition's Version field. */
-static void a_state_machine_may_keep_the_definition_that_it_has(void **state)
+static void state_machine_validation_is_ratcheted(void **state)
 {
     static const char json[] =
         "{\"metadata\":{\"name\":\"m\",\"labels\":{\"now\":\"%s\"}},\"spec\":{\"definition\":\"{"
@@ -605,7 +605,7 @@ static void a_state_machine_may_keep_the_definition_that_it_has(void **state)
 
 /* On failover, another site recreates the workload with the number of replicas that the Placement
  * assigns. */
-static void lost_work_that_scales_itself_needs_a_count(void **state)
+static void failover_with_local_replicas_needs_count(void **state)
 {
     struct fixture *f = *state;
     struct tt_object placement =
@@ -617,7 +617,7 @@ static void lost_work_that_scales_itself_needs_a_count(void **state)
 }
 
 /* DaemonSets were stored with these bounds before validation rejected them. */
-static void a_daemon_set_may_keep_the_bounds_that_it_has(void **state)
+static void daemon_set_validation_is_ratcheted(void **state)
 {
     static const char json[] =
         "{\"metadata\":{\"name\":\"d\",\"labels\":{\"now\":\"%s\"}},\"spec\":{\"updateStrategy\":{"
@@ -643,7 +643,7 @@ static void a_daemon_set_may_keep_the_bounds_that_it_has(void **state)
     }
 }
 
-static void of_a_pod_only_a_few_fields_may_change(void **state)
+static void only_some_pod_fields_are_mutable(void **state)
 {
     struct fixture *f = *state;
     const struct tt_kind *pod = kind_of(f, "v1", "Pod");
@@ -669,7 +669,7 @@ static void of_a_pod_only_a_few_fields_may_change(void **state)
 }
 
 /* The result must equal the encoding of a full copy of the object with the new status. */
-static void another_status_is_written_into_the_stored_form(void **state)
+static void status_is_spliced_into_stored_form(void **state)
 {
     static const char *const statuses[] = {"{\"phase\":\"Pending\"}", "{\"phase\":\"Running\"}"};
     struct fixture *f = *state;
@@ -686,7 +686,7 @@ static void another_status_is_written_into_the_stored_form(void **state)
         tt_buf_init(&text, 4096);
         const char *stored_text = encoded(f, &object, &splice);
         assert_int_equal(tt_json_read(f->arena, tt_str_c(stored_text), &before, NULL), TT_OK);
-        assert_int_equal(tt_json_parse(f->arena, tt_str_c(statuses[i]), TT_JSON_DUPLICATES_REFUSE,
+        assert_int_equal(tt_json_parse(f->arena, tt_str_c(statuses[i]), TT_JSON_DUPLICATES_REJECT,
                                        NULL, &status, NULL),
                          TT_OK);
         tt_object_write_status(&text, yyjson_doc_get_root(before), yyjson_mut_doc_get_root(status));
@@ -702,29 +702,29 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(config_map_is_stored_without_resource_version),
         T(unknown_fields_are_named_by_path),
-        T(wrong_types_are_refused_with_the_field),
+        T(wrong_types_are_rejected_with_the_field),
         T(a_full_deployment_passes_strict_validation_and_gets_defaults),
-        T(a_pod_tolerates_a_node_in_trouble_for_five_minutes),
-        T(a_zero_that_means_something_stays),
+        T(pod_tolerates_unready_node_for_five_minutes),
+        T(explicit_zero_is_not_defaulted),
         T(causes_name_the_fields),
         T(a_missing_selector_is_required),
         T(names_are_generated),
         T(string_data_of_a_secret_becomes_data),
         T(a_secret_may_have_many_keys),
-        T(a_container_asks_for_few_kinds_of_resources),
+        T(resource_names_per_container_are_limited),
         T(a_namespace_is_active_and_labelled),
         T(the_request_namespace_must_agree),
         T(generation_follows_spec_and_only_spec),
-        T(whoever_reports_about_a_volume_notes_nothing_beside_it),
+        T(volume_status_update_drops_annotations),
         T(server_fields_survive_an_update),
-        T(immutable_fields_stay),
-        T(a_daemon_set_may_keep_the_bounds_that_it_has),
-        T(an_object_may_keep_the_name_that_it_has),
-        T(a_placement_may_keep_the_spec_that_it_has),
-        T(a_state_machine_may_keep_the_definition_that_it_has),
-        T(lost_work_that_scales_itself_needs_a_count),
-        T(of_a_pod_only_a_few_fields_may_change),
-        T(another_status_is_written_into_the_stored_form),
+        T(immutable_fields_cannot_change),
+        T(daemon_set_validation_is_ratcheted),
+        T(name_validation_is_ratcheted),
+        T(placement_validation_is_ratcheted),
+        T(state_machine_validation_is_ratcheted),
+        T(failover_with_local_replicas_needs_count),
+        T(only_some_pod_fields_are_mutable),
+        T(status_is_spliced_into_stored_form),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -111,7 +111,7 @@ static void a_definition_of_a_client_library_becomes_json(void **state)
         "\"subresources\":{\"status\":{}}}]}}");
 }
 
-static void a_time_of_long_ago_is_one(void **state)
+static void time_before_1970_is_decoded(void **state)
 {
     assert_json(*state,
                 "6b3873000a1f0a16636f6f7264696e6174696f6e2e6b38732e696f2f763112054c6561736512"
@@ -120,20 +120,20 @@ static void a_time_of_long_ago_is_one(void **state)
                 "\"name\":\"l\"},\"spec\":{\"acquireTime\":\"0001-01-01T00:00:02.000005Z\"}}");
 }
 
-static void every_truncation_is_refused(void **state)
+static void every_truncation_is_rejected(void **state)
 {
     struct fixture *f = *state;
     struct tt_str hex = TT_STR(DEPLOYMENT);
-    enum { BEHIND_TYPE = 27, BEHIND_OBJECT = 216, BEHIND_ENCODING = 218 };
+    enum { AFTER_TYPE = 27, AFTER_OBJECT = 216, AFTER_ENCODING = 218 };
     assert_int_equal(convert(f, hex), TT_OK);
     char *whole = tt_arena_strndup(f->arena, f->buf.ptr, f->buf.len);
     assert_non_null(whole);
     for (size_t size = 0; size < hex.len / 2; size++) {
         int r = convert(f, tt_str_head(hex, 2 * size));
-        if (size == BEHIND_TYPE) {
+        if (size == AFTER_TYPE) {
             assert_int_equal(r, TT_OK);
             assert_string_equal(f->buf.ptr, "{\"kind\":\"Deployment\",\"apiVersion\":\"apps/v1\"}");
-        } else if (size == BEHIND_OBJECT || size == BEHIND_ENCODING) {
+        } else if (size == AFTER_OBJECT || size == AFTER_ENCODING) {
             assert_int_equal(r, TT_OK);
             assert_string_equal(f->buf.ptr, whole);
         } else {
@@ -143,7 +143,7 @@ static void every_truncation_is_refused(void **state)
 }
 
 /* The outer length is correct, but a nested field is truncated. */
-static void a_part_that_is_cut_off_is_refused(void **state)
+static void truncated_nested_field_is_rejected(void **state)
 {
     static const char *const bodies[] = {
         /* The value of a map entry in data is truncated. */
@@ -193,9 +193,9 @@ int main(void)
         T(a_service_of_kubectl_becomes_json),
         T(a_deployment_of_kubectl_passes_strict_validation),
         T(a_definition_of_a_client_library_becomes_json),
-        T(a_time_of_long_ago_is_one),
-        T(every_truncation_is_refused),
-        T(a_part_that_is_cut_off_is_refused),
+        T(time_before_1970_is_decoded),
+        T(every_truncation_is_rejected),
+        T(truncated_nested_field_is_rejected),
         T(flipped_bytes_never_break_the_decoder),
         T(an_unknown_kind_is_an_unsupported_media_type),
     };

@@ -19,9 +19,9 @@ static bool has_failed(const char *group, const char *kind, const char *json)
 {
     yyjson_doc *doc = yyjson_read(json, strlen(json), YYJSON_READ_NUMBER_AS_RAW);
     assert_non_null(doc);
-    bool answer = tt_object_has_failed(tt_str_c(group), tt_str_c(kind), yyjson_doc_get_root(doc));
+    bool result = tt_object_has_failed(tt_str_c(group), tt_str_c(kind), yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
-    return answer;
+    return result;
 }
 
 #define STATUS(type, status, more)                                                                 \
@@ -40,7 +40,7 @@ static void a_job_is_ready_when_it_has_completed(void **state)
     assert_false(has_failed("batch", "Job", "{}"));
 }
 
-static void nobody_waits_for_a_suspended_job(void **state)
+static void suspended_job_is_ready(void **state)
 {
     (void)state;
     expect("batch", "Job", "{\"spec\":{\"suspend\":true}}", "");
@@ -60,14 +60,14 @@ static void an_execution_is_ready_when_it_has_succeeded(void **state)
     assert_false(has_failed(group, "Execution", "{}"));
 }
 
-static void a_site_is_ready_when_it_is_heard(void **state)
+static void site_is_ready_without_observed_generation(void **state)
 {
-    const char *heard = "{\"metadata\":{\"generation\":2},\"status\":{\"conditions\":[{\"type\":"
+    const char *ready = "{\"metadata\":{\"generation\":2},\"status\":{\"conditions\":[{\"type\":"
                         "\"Ready\",\"status\":\"True\"}]}}";
     const char *old = "{\"metadata\":{\"generation\":2},\"status\":{\"observedGeneration\":1,"
                       "\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\"}]}}";
     (void)state;
-    expect("site.tutti.dev", "Site", heard, "");
+    expect("site.tutti.dev", "Site", ready, "");
     expect("infra.tutti.dev", "Server", old, "the change has not been seen yet");
 }
 
@@ -102,9 +102,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_job_is_ready_when_it_has_completed),
-        cmocka_unit_test(nobody_waits_for_a_suspended_job),
+        cmocka_unit_test(suspended_job_is_ready),
         cmocka_unit_test(an_execution_is_ready_when_it_has_succeeded),
-        cmocka_unit_test(a_site_is_ready_when_it_is_heard),
+        cmocka_unit_test(site_is_ready_without_observed_generation),
         cmocka_unit_test_setup_teardown(only_kinds_with_conditions_are_waited_for, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,7 +44,7 @@ static yyjson_mut_doc *parse(struct tt_arena *arena, const char *text)
 {
     yyjson_mut_doc *doc = NULL;
     assert_int_equal(
-        tt_json_parse(arena, json(arena, text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+        tt_json_parse(arena, json(arena, text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
         TT_OK);
     return doc;
 }

@@ -45,7 +45,7 @@ static void label_selectors_match(void **state)
     assert_false(labels_match(f, "app", "{}"));
 }
 
-static void bad_label_selectors_are_refused(void **state)
+static void bad_label_selectors_are_rejected(void **state)
 {
     static const char *const bad[] = {"=",          "a=b,",    "a in b", "a in (b", "a b",
                                       "a in (b) c", "a b/c=d", "-a=b",   "a=-b",    "a>1",
@@ -119,7 +119,7 @@ static void a_single_name_is_recognised(void **state)
     assert_false(tt_field_selector_exact(parsed, "metadata.name", &name));
 }
 
-static void unknown_fields_and_bad_syntax_are_refused(void **state)
+static void unknown_fields_and_bad_syntax_are_rejected(void **state)
 {
     struct fixture *f = *state;
     const struct tt_kind *pod = tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("Pod"));
@@ -135,7 +135,7 @@ static void unknown_fields_and_bad_syntax_are_refused(void **state)
     assert_int_equal(tt_field_selector_check(parsed, pod, &f->err), TT_EBADREQUEST);
 }
 
-static void a_demand_adds_to_a_selector(void **state)
+static void requirement_extends_a_selector(void **state)
 {
     struct fixture *f = *state;
     const struct tt_field_selector *parsed = NULL;
@@ -143,7 +143,7 @@ static void a_demand_adds_to_a_selector(void **state)
     assert_int_equal(
         tt_field_selector_parse(f->arena, TT_STR("spec.nodeName=n1"), &parsed, &f->err), TT_OK);
     assert_int_equal(
-        tt_field_selector_demand(f->arena, parsed, "metadata.name", TT_STR("a,b"), &parsed), TT_OK);
+        tt_field_selector_require(f->arena, parsed, "metadata.name", TT_STR("a,b"), &parsed), TT_OK);
     assert_true(tt_field_selector_exact(parsed, "metadata.name", &name));
     assert_true(tt_str_eq_c(name, "a,b"));
     assert_true(tt_field_selector_match(
@@ -156,10 +156,10 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(label_selectors_match),       T(bad_label_selectors_are_refused),
+        T(label_selectors_match),       T(bad_label_selectors_are_rejected),
         T(selectors_of_objects_match),  T(field_selectors_match),
-        T(a_single_name_is_recognised), T(unknown_fields_and_bad_syntax_are_refused),
-        T(a_demand_adds_to_a_selector),
+        T(a_single_name_is_recognised), T(unknown_fields_and_bad_syntax_are_rejected),
+        T(requirement_extends_a_selector),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -64,7 +64,7 @@ static void check(struct fixture *f, const char *version, const char *kind_name,
     const struct tt_kind *kind = tt_kinds_kind(f->kinds, tt_str_c(version), tt_str_c(kind_name));
     uint32_t splice = 0;
     assert_non_null(kind);
-    assert_non_null(kind->home);
+    assert_non_null(kind->alias);
     assert_true(kind->is_other_version);
     struct tt_str text = store(f, kind, body, &splice);
     assert_string_equal(text.ptr, stored);
@@ -72,7 +72,7 @@ static void check(struct fixture *f, const char *version, const char *kind_name,
     assert_string_equal(read.ptr, body);
 }
 
-static void events_have_two_dialects(void **state)
+static void events_convert_between_api_groups(void **state)
 {
     check(*state, "events.k8s.io/v1", "Event",
           "{\"kind\":\"Event\",\"apiVersion\":\"events.k8s.io/v1\",\"metadata\":{\"name\":\"e\","
@@ -91,7 +91,7 @@ static const char scaler[] =
     "\"type\":\"Resource\",\"resource\":{\"name\":\"memory\",\"target\":{\"type\":"
     "\"AverageValue\",\"averageValue\":\"1Gi\"}}}]}}";
 
-static void what_v1_has_no_words_for_is_kept(void **state)
+static void fields_missing_from_v1_round_trip(void **state)
 {
     struct fixture *f = *state;
     const struct tt_kind *v1 =
@@ -108,7 +108,7 @@ static void what_v1_has_no_words_for_is_kept(void **state)
 }
 
 /* A status update must not change the annotations that temporarily hold parts of the spec. */
-static void a_status_in_other_words_leaves_the_spec_alone(void **state)
+static void status_update_through_alias_keeps_spec(void **state)
 {
     struct fixture *f = *state;
     const struct tt_kind *v1 =
@@ -133,10 +133,10 @@ static void a_status_in_other_words_leaves_the_spec_alone(void **state)
     assert_true(tt_str_find_str(tt_buf_view(&buf), TT_STR("\"currentReplicas\":2")) > 0);
 }
 
-static void selectors_use_the_words_of_their_dialect(void **state)
+static void field_selectors_are_translated(void **state)
 {
     struct fixture *f = *state;
-    const struct tt_home *home =
+    const struct tt_storage_alias *alias =
         tt_hooks_by_kind(TT_STR("events.k8s.io"), TT_STR("Event"))->storage_alias;
     static const char event[] =
         "{\"involvedObject\":{\"name\":\"web\"},\"reportingComponent\":\"me\"}";
@@ -147,7 +147,7 @@ static void selectors_use_the_words_of_their_dialect(void **state)
                                              TT_STR("regarding.name=web,reportingController=me"),
                                              &selector, NULL),
                      TT_OK);
-    assert_int_equal(tt_field_selector_stored(f->arena, selector, home, &selector, NULL), TT_OK);
+    assert_int_equal(tt_field_selector_stored(f->arena, selector, alias, &selector, NULL), TT_OK);
     assert_true(tt_field_selector_match(selector, yyjson_doc_get_root(doc)));
     /* In v1, the reporter can be in either of two fields. */
     assert_int_equal(tt_field_selector_parse(f->arena, TT_STR("source=me"), &selector, NULL),
@@ -155,7 +155,7 @@ static void selectors_use_the_words_of_their_dialect(void **state)
     assert_true(tt_field_selector_match(selector, yyjson_doc_get_root(doc)));
 }
 
-static void versions_take_each_others_place(void **state)
+static void stored_version_is_swapped(void **state)
 {
     struct fixture *f = *state;
     static const struct tt_kind v2 = {.kind = {"Door", 4}, .api_version = {"x/v2", 4}};
@@ -167,9 +167,9 @@ static void versions_take_each_others_place(void **state)
     TT_AUTO_BUF struct tt_buf buf;
     uint32_t splice;
     tt_buf_init(&buf, 4096);
-    assert_true(tt_versions_in(TT_STR(stored)));
+    assert_true(tt_versions_present(TT_STR(stored)));
     assert_int_equal(
-        tt_json_parse(f->arena, TT_STR(stored), TT_JSON_DUPLICATES_REFUSE, NULL, &object.doc, NULL),
+        tt_json_parse(f->arena, TT_STR(stored), TT_JSON_DUPLICATES_REJECT, NULL, &object.doc, NULL),
         TT_OK);
     object.root = yyjson_mut_doc_get_root(object.doc);
     assert_true(tt_versions_take(&object));
@@ -185,12 +185,12 @@ static void versions_take_each_others_place(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(events_have_two_dialects, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_v1_has_no_words_for_is_kept, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_status_in_other_words_leaves_the_spec_alone, setup,
+        cmocka_unit_test_setup_teardown(events_convert_between_api_groups, setup, teardown),
+        cmocka_unit_test_setup_teardown(fields_missing_from_v1_round_trip, setup, teardown),
+        cmocka_unit_test_setup_teardown(status_update_through_alias_keeps_spec, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(selectors_use_the_words_of_their_dialect, setup, teardown),
-        cmocka_unit_test_setup_teardown(versions_take_each_others_place, setup, teardown),
+        cmocka_unit_test_setup_teardown(field_selectors_are_translated, setup, teardown),
+        cmocka_unit_test_setup_teardown(stored_version_is_swapped, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

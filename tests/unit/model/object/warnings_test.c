@@ -10,7 +10,7 @@
 #include "model/object/warnings.h"
 
 /* Writes the warnings for an object to `text`, one per line. */
-static void advise(const char *api_version, const char *kind, const char *json, struct tt_buf *text)
+static void collect_warnings(const char *api_version, const char *kind, const char *json, struct tt_buf *text)
 {
     struct tt_registry *registry = NULL;
     struct tt_issues issues;
@@ -22,7 +22,7 @@ static void advise(const char *api_version, const char *kind, const char *json, 
     tt_issues_init(&issues, arena);
     assert_int_equal(
         tt_object_decode(type, tt_str_c(json), TT_FIELDS_STRICT, &issues, &object, NULL), TT_OK);
-    tt_object_advise(&object, TT_POD_PRIVILEGED, &issues);
+    tt_object_warnings(&object, TT_POD_PRIVILEGED, &issues);
     for (size_t i = 0; i < issues.count; i++) {
         tt_buf_str(text, issues.items[i].message);
         tt_buf_char(text, '\n');
@@ -30,12 +30,12 @@ static void advise(const char *api_version, const char *kind, const char *json, 
     tt_registry_free(registry);
 }
 
-static void a_usual_pod_needs_no_advice(void **state)
+static void ordinary_pod_has_no_warnings(void **state)
 {
     (void)state;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 16);
-    advise("v1", "Pod",
+    collect_warnings("v1", "Pod",
            "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"hostNetwork\":true,\"affinity\":{},"
            "\"setHostnameAsFQDN\":false,\"dnsPolicy\":\"Default\",\"volumes\":[{\"name\":\"a\","
            "\"emptyDir\":{}},{\"name\":\"b\",\"projected\":{\"sources\":[{\"secret\":{\"name\":"
@@ -45,7 +45,7 @@ static void a_usual_pod_needs_no_advice(void **state)
            "\"mountPropagation\":\"None\"}]}]}}",
            &text);
     assert_int_equal(text.len, 0);
-    advise("v1", "ConfigMap", "{\"metadata\":{\"name\":\"p\"}}", &text);
+    collect_warnings("v1", "ConfigMap", "{\"metadata\":{\"name\":\"p\"}}", &text);
     assert_int_equal(text.len, 0);
 }
 
@@ -63,10 +63,10 @@ static void each_field_without_effect_is_named(void **state)
         "yet: the pod's containers will not start",
     };
     TT_AUTO_BUF struct tt_buf text;
-    TT_AUTO_BUF struct tt_buf wanted;
+    TT_AUTO_BUF struct tt_buf expected_text;
     tt_buf_init(&text, 1 << 16);
-    tt_buf_init(&wanted, 1 << 16);
-    advise("apps/v1", "Deployment",
+    tt_buf_init(&expected_text, 1 << 16);
+    collect_warnings("apps/v1", "Deployment",
            "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
            "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{\"hostUsers\":false,"
            "\"schedulingGates\":[{\"name\":\"g\"}],\"initContainers\":[{"
@@ -79,17 +79,17 @@ static void each_field_without_effect_is_named(void **state)
            "\"clusterTrustBundle\":{\"path\":\"t\"}}]}}]}}}}",
            &text);
     for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++) {
-        tt_buf_printf(&wanted, "%s\n", expected[i]);
+        tt_buf_printf(&expected_text, "%s\n", expected[i]);
     }
-    assert_string_equal(text.ptr, wanted.ptr);
+    assert_string_equal(text.ptr, expected_text.ptr);
 }
 
-static void limits_that_are_not_kept_say_so(void **state)
+static void unenforced_limits_warn(void **state)
 {
     (void)state;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 16);
-    advise(
+    collect_warnings(
         "v1", "Pod",
         "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"volumes\":[{\"name\":\"a\",\"emptyDir\":{"
         "\"medium\":\"Memory\",\"sizeLimit\":\"1Mi\"}},{\"name\":\"b\",\"emptyDir\":{"
@@ -102,12 +102,12 @@ static void limits_that_are_not_kept_say_so(void **state)
                   "more than this may be used\n");
 }
 
-static void a_service_without_its_balancer_says_so(void **state)
+static void load_balancer_service_warns(void **state)
 {
     (void)state;
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 1 << 16);
-    advise("v1", "Service",
+    collect_warnings("v1", "Service",
            "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"type\":\"LoadBalancer\",\"ports\":[{"
            "\"port\":80}]}}",
            &text);
@@ -119,10 +119,10 @@ static void a_service_without_its_balancer_says_so(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_usual_pod_needs_no_advice),
+        cmocka_unit_test(ordinary_pod_has_no_warnings),
         cmocka_unit_test(each_field_without_effect_is_named),
-        cmocka_unit_test(limits_that_are_not_kept_say_so),
-        cmocka_unit_test(a_service_without_its_balancer_says_so),
+        cmocka_unit_test(unenforced_limits_warn),
+        cmocka_unit_test(load_balancer_service_warns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

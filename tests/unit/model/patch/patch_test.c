@@ -59,7 +59,7 @@ static int run_case(struct fixture *f, yyjson_mut_val *golden)
     return 0;
 }
 
-static void golden_cases_come_out_as_written(void **state)
+static void golden_cases_match(void **state)
 {
     struct fixture *f = *state;
     struct tt_buf file;
@@ -68,7 +68,7 @@ static void golden_cases_come_out_as_written(void **state)
                      TT_OK);
     yyjson_mut_doc *doc = NULL;
     int r =
-        tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err);
+        tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err);
     tt_buf_fini(&file);
     assert_int_equal(r, TT_OK);
     size_t i, n;
@@ -89,7 +89,7 @@ static void golden_cases_come_out_as_written(void **state)
 static yyjson_mut_val *parse(struct fixture *f, struct tt_str text)
 {
     yyjson_mut_doc *doc = NULL;
-    assert_int_equal(tt_json_parse(f->arena, text, TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+    assert_int_equal(tt_json_parse(f->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err),
                      TT_OK);
     return yyjson_mut_doc_get_root(doc);
 }
@@ -137,7 +137,7 @@ static void operations_cannot_build_a_tree_too_deep(void **state)
     assert_int_equal(r, TT_EINVALID);
 }
 
-static void lists_too_long_to_merge_are_refused(void **state)
+static void lists_too_long_to_merge_are_rejected(void **state)
 {
     struct fixture *f = *state;
     const struct tt_kind *pod = tt_kinds_kind(f->kinds, TT_STR("v1"), TT_STR("Pod"));
@@ -175,10 +175,10 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(golden_cases_come_out_as_written),
+        T(golden_cases_match),
         T(copies_cannot_explode),
         T(operations_cannot_build_a_tree_too_deep),
-        T(lists_too_long_to_merge_are_refused),
+        T(lists_too_long_to_merge_are_rejected),
         T(content_types_name_the_patch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

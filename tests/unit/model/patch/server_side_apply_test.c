@@ -60,7 +60,7 @@ static int check_step(struct fixture *f, struct tt_object *object, yyjson_mut_va
     int64_t code = tt_json_mut_get_i64(step, "code", 200);
     struct tt_str message = tt_json_mut_get_str(step, "message");
     struct tt_str found =
-        f->issues.refusal.len > 0 ? f->issues.refusal : tt_str_c(tt_err_cause(&f->err));
+        f->issues.rejection.len > 0 ? f->issues.rejection : tt_str_c(tt_err_cause(&f->err));
     if (tt_err_http_status(r) != code || (message.len > 0 && !tt_str_eq(message, found))) {
         print_error("status %d, expected %d: %.*s\n", tt_err_http_status(r), (int)code,
                     TT_STR_ARG(found));
@@ -119,7 +119,7 @@ static int run_case(struct fixture *f, yyjson_mut_val *golden)
     return failed;
 }
 
-static void golden_stories_come_out_as_written(void **state)
+static void golden_cases_match(void **state)
 {
     struct fixture *f = *state;
     struct tt_buf file;
@@ -127,7 +127,7 @@ static void golden_stories_come_out_as_written(void **state)
                      TT_OK);
     yyjson_mut_doc *doc = NULL;
     int r =
-        tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err);
+        tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err);
     tt_buf_fini(&file);
     assert_int_equal(r, TT_OK);
     size_t i, n;
@@ -157,7 +157,7 @@ static struct tt_object config_map(struct fixture *f, size_t count)
     return object;
 }
 
-static void the_same_again_changes_nothing(void **state)
+static void repeated_apply_is_a_no_op(void **state)
 {
     struct fixture *f = *state;
     struct tt_manager manager = {.name = TT_STR("a"), .now_ms = NOW_MS};
@@ -170,7 +170,7 @@ static void the_same_again_changes_nothing(void **state)
     assert_true(tt_json_equal(object.root, again.root)); /* including the timestamp */
 }
 
-static void maps_too_large_to_compare_are_refused(void **state)
+static void maps_too_large_to_compare_are_rejected(void **state)
 {
     struct fixture *f = *state;
     const struct tt_manager manager = {.name = TT_STR("a"), .now_ms = NOW_MS};
@@ -211,9 +211,9 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(golden_stories_come_out_as_written),
-        T(the_same_again_changes_nothing),
-        T(maps_too_large_to_compare_are_refused),
+        T(golden_cases_match),
+        T(repeated_apply_is_a_no_op),
+        T(maps_too_large_to_compare_are_rejected),
         T(managers_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -40,14 +40,14 @@ static yyjson_mut_doc *read(struct fixture *fixture, const char *text)
 {
     yyjson_mut_doc *doc = NULL;
     assert_int_equal(
-        tt_json_parse(fixture->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+        tt_json_parse(fixture->arena, tt_str_c(text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
         0);
     return doc;
 }
 
 /* Asserts that merging the Deployment documents in `in` (live, last applied, next) yields
  * `expected`. */
-static void assert_merge(struct fixture *fixture, const char *const in[3], const char *wanted)
+static void assert_merge(struct fixture *fixture, const char *const in[3], const char *expected)
 {
     const struct tt_kind *kind =
         tt_kinds_kind(fixture->kinds, TT_STR("apps/v1"), TT_STR("Deployment"));
@@ -60,9 +60,9 @@ static void assert_merge(struct fixture *fixture, const char *const in[3], const
     struct tt_buf text;
     tt_buf_init(&text, 1 << 20);
     tt_json_mut_write(&text, root);
-    bool same = tt_json_equal(root, yyjson_mut_doc_get_root(read(fixture, wanted)));
+    bool same = tt_json_equal(root, yyjson_mut_doc_get_root(read(fixture, expected)));
     if (!same) {
-        print_message("got    %s\nwanted %s\n", text.ptr, wanted);
+        print_message("got    %s\nwanted %s\n", text.ptr, expected);
     }
     tt_buf_fini(&text);
     assert_true(same);
@@ -70,14 +70,14 @@ static void assert_merge(struct fixture *fixture, const char *const in[3], const
 
 #define POD(containers) "{\"spec\":{\"template\":{\"spec\":{\"containers\":[" containers "]}}}}"
 
-static void the_manifest_wins_and_others_fields_stay(void **state)
+static void manifest_wins_and_unmanaged_fields_are_kept(void **state)
 {
     const char *const in[3] = {"{\"spec\":{\"replicas\":5,\"paused\":true}}", NULL,
                                "{\"spec\":{\"replicas\":2}}"};
     assert_merge(*state, in, "{\"spec\":{\"replicas\":2,\"paused\":true}}");
 }
 
-static void a_field_given_up_goes_and_one_never_had_stays(void **state)
+static void only_previously_applied_fields_are_removed(void **state)
 {
     const char *const in[3] = {"{\"metadata\":{\"labels\":{\"mine\":\"1\",\"theirs\":\"2\"}}}",
                                "{\"metadata\":{\"labels\":{\"mine\":\"1\"}}}",
@@ -98,7 +98,7 @@ static void containers_merge_by_name_and_keep_defaults(void **state)
                      "{\"name\":\"side\",\"image\":\"s\"}"));
 }
 
-static void a_container_given_up_goes(void **state)
+static void container_dropped_from_manifest_is_removed(void **state)
 {
     const char *const in[3] = {POD("{\"name\":\"a\"},{\"name\":\"b\"}"),
                                POD("{\"name\":\"a\"},{\"name\":\"b\"}"), POD("{\"name\":\"b\"}")};
@@ -120,7 +120,7 @@ static void finalizers_are_a_set(void **state)
     assert_merge(*state, in, "{\"metadata\":{\"finalizers\":[\"theirs\",\"new\"]}}");
 }
 
-static void another_strategy_drops_the_members_of_the_old_one(void **state)
+static void changing_strategy_drops_old_fields(void **state)
 {
     const char *const in[3] = {
         "{\"spec\":{\"strategy\":{\"type\":\"RollingUpdate\",\"rollingUpdate\":{\"maxSurge\":1}}}}",
@@ -193,12 +193,12 @@ static yyjson_mut_val *folded(struct fixture *fixture, const char *kind, yyjson_
 {
     const char *version = strcmp(kind, "Secret") == 0 ? "v1" : "apps/v1";
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
-    assert_true(tt_object_fold(tt_kinds_kind(fixture->kinds, tt_str_c(version), tt_str_c(kind)),
+    assert_true(tt_object_normalize(tt_kinds_kind(fixture->kinds, tt_str_c(version), tt_str_c(kind)),
                                doc, root));
     return root;
 }
 
-static void a_key_taken_out_of_string_data_goes(void **state)
+static void key_dropped_from_string_data_is_removed(void **state)
 {
     struct fixture *fixture = *state;
     yyjson_mut_doc *live =
@@ -213,7 +213,7 @@ static void a_key_taken_out_of_string_data_goes(void **state)
                                         fixture, "{\"data\":{\"a\":\"bmV3\",\"c\":\"Yw==\"}}"))));
 }
 
-static void the_older_name_of_a_service_account_is_given_up_with_the_newer(void **state)
+static void service_account_and_its_alias_are_removed_together(void **state)
 {
     struct fixture *fixture = *state;
 #define SPEC(members) "{\"spec\":{\"template\":{\"spec\":{" members "}}}}"
@@ -227,7 +227,7 @@ static void the_older_name_of_a_service_account_is_given_up_with_the_newer(void 
     assert_true(tt_json_equal(root, yyjson_mut_doc_get_root(read(fixture, SPEC("")))));
 }
 
-static void what_is_no_text_is_left_for_the_server_to_refuse(void **state)
+static void non_string_data_is_left_for_the_server_to_reject(void **state)
 {
     struct fixture *fixture = *state;
     yyjson_mut_val *next = folded(fixture, "Secret", read(fixture, "{\"stringData\":{\"a\":5}}"));
@@ -238,16 +238,16 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(what_is_no_text_is_left_for_the_server_to_refuse),
-        TEST(the_older_name_of_a_service_account_is_given_up_with_the_newer),
-        TEST(a_key_taken_out_of_string_data_goes),
-        TEST(the_manifest_wins_and_others_fields_stay),
-        TEST(a_field_given_up_goes_and_one_never_had_stays),
+        TEST(non_string_data_is_left_for_the_server_to_reject),
+        TEST(service_account_and_its_alias_are_removed_together),
+        TEST(key_dropped_from_string_data_is_removed),
+        TEST(manifest_wins_and_unmanaged_fields_are_kept),
+        TEST(only_previously_applied_fields_are_removed),
         TEST(containers_merge_by_name_and_keep_defaults),
-        TEST(a_container_given_up_goes),
+        TEST(container_dropped_from_manifest_is_removed),
         TEST(lists_without_a_key_are_replaced),
         TEST(finalizers_are_a_set),
-        TEST(another_strategy_drops_the_members_of_the_old_one),
+        TEST(changing_strategy_drops_old_fields),
         TEST(the_same_strategy_keeps_its_defaults),
         TEST(null_removes),
         TEST(the_annotation_has_the_form_of_kubectl),

@@ -81,7 +81,7 @@ static int check_cells(struct fixture *f, yyjson_val *golden, uint64_t now_ms)
     return wrong;
 }
 
-static void cells_come_out_as_in_the_golden_file(void **state)
+static void cells_match_the_golden_file(void **state)
 {
     struct fixture *f = *state;
     struct tt_buf file;
@@ -104,7 +104,7 @@ static void cells_come_out_as_in_the_golden_file(void **state)
     assert_int_equal(wrong, 0);
 }
 
-static void a_table_carries_what_include_object_asks_for(void **state)
+static void table_rows_honor_include_object(void **state)
 {
     struct fixture *f = *state;
     static const char stored[] = "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{"
@@ -180,7 +180,7 @@ static void legacy_discovery_agrees(void **state)
     assert_str(parsed(f), "/versions/0", "v1");
 }
 
-static void openapi_has_what_kubectl_looks_for(void **state)
+static void openapi_has_the_fields_kubectl_needs(void **state)
 {
     struct fixture *f = *state;
     tt_openapi_index(&f->buf, f->kinds);
@@ -234,7 +234,7 @@ static void every_reference_of_an_openapi_document_resolves(void **state)
     }
 }
 
-static void the_older_document_has_every_kind(void **state)
+static void openapi_v2_has_every_kind(void **state)
 {
     struct fixture *f = *state;
     tt_openapi_definitions(&f->buf, f->kinds);
@@ -246,7 +246,7 @@ static void the_older_document_has_every_kind(void **state)
     assert_null(strstr(f->buf.ptr, "#/components/"));
 }
 
-static void the_hash_follows_the_document(void **state)
+static void openapi_hash_depends_on_the_document(void **state)
 {
     struct fixture *f = *state;
     char a[TT_OPENAPI_HASH_SIZE], b[TT_OPENAPI_HASH_SIZE];
@@ -284,14 +284,14 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(cells_come_out_as_in_the_golden_file),
-        T(a_table_carries_what_include_object_asks_for),
+        T(cells_match_the_golden_file),
+        T(table_rows_honor_include_object),
         T(aggregated_discovery_lists_everything_once),
         T(legacy_discovery_agrees),
-        T(openapi_has_what_kubectl_looks_for),
+        T(openapi_has_the_fields_kubectl_needs),
         T(every_reference_of_an_openapi_document_resolves),
-        T(the_older_document_has_every_kind),
-        T(the_hash_follows_the_document),
+        T(openapi_v2_has_every_kind),
+        T(openapi_hash_depends_on_the_document),
         T(a_failure_status_names_its_causes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

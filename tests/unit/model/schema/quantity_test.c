@@ -44,7 +44,7 @@ static void quantities_have_one_canonical_form(void **state)
     assert_canonical("8Ei", "8Ei");
 }
 
-static void malformed_quantities_are_refused(void **state)
+static void malformed_quantities_are_rejected(void **state)
 {
     static const char *const bad[] = {"",    "m",    "1 Gi", "1GiB", "1.2.3",    "--1", "1e",
                                       "1ee", "0x10", "1mi",  "NaN",  "1e999999", "9E99"};
@@ -89,7 +89,7 @@ static void durations_parse_and_format(void **state)
     assert_false(tt_duration_parse(TT_STR("999999999999h"), &ns));
 }
 
-static void ages_read_as_kubectl_prints_them(void **state)
+static void ages_are_formatted_as_in_kubectl(void **state)
 {
     static const struct {
         int64_t seconds;
@@ -111,10 +111,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(quantities_have_one_canonical_form),
-        cmocka_unit_test(malformed_quantities_are_refused),
+        cmocka_unit_test(malformed_quantities_are_rejected),
         cmocka_unit_test(quantities_add_and_compare),
         cmocka_unit_test(durations_parse_and_format),
-        cmocka_unit_test(ages_read_as_kubectl_prints_them),
+        cmocka_unit_test(ages_are_formatted_as_in_kubectl),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

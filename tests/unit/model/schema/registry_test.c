@@ -103,7 +103,7 @@ static void a_snapshot_outlives_its_registry(void **state)
 }
 
 /* The registry must not limit the number of built-in kinds. */
-static void there_may_be_any_number_of_schema_files(void **state)
+static void schema_file_count_is_unlimited(void **state)
 {
     enum { MORE = 300, SCHEMA_SIZE = 512 };
     (void)state;
@@ -134,7 +134,7 @@ static void there_may_be_any_number_of_schema_files(void **state)
 
 /* A string that exceeded the unit's size limit would otherwise appear empty to readers of the
  * schema. */
-static void a_schema_too_large_for_its_unit_is_refused(void **state)
+static void oversized_schema_is_rejected(void **state)
 {
     struct kinds_unit *unit = NULL;
     struct tt_err err;
@@ -159,8 +159,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(readers_and_a_writer_do_not_disturb_each_other),
         cmocka_unit_test(a_snapshot_outlives_its_registry),
-        cmocka_unit_test(there_may_be_any_number_of_schema_files),
-        cmocka_unit_test(a_schema_too_large_for_its_unit_is_refused),
+        cmocka_unit_test(schema_file_count_is_unlimited),
+        cmocka_unit_test(oversized_schema_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,7 +19,7 @@ struct walk {
     size_t undescribed;
 };
 
-static void look_at(struct walk *walk, yyjson_val *val, const char *what)
+static void check_doc(struct walk *walk, yyjson_val *val, const char *what)
 {
     if (tt_json_get_str(val, "doc").len == 0) {
         print_error("%s: %s has no doc\n", walk->path, what);
@@ -36,7 +36,7 @@ static void walk_fields(struct walk *walk, yyjson_val *fields, const char *type,
         yyjson_val *field = yyjson_obj_iter_get_val(key);
         char name[512];
         (void)snprintf(name, sizeof name, "%s.%s", type, yyjson_get_str(key));
-        look_at(walk, field, name);
+        check_doc(walk, field, name);
         walk->fields++;
         walk_fields(walk, yyjson_obj_get(field, "fields"), name, depth + 1);
     }
@@ -45,12 +45,12 @@ static void walk_fields(struct walk *walk, yyjson_val *fields, const char *type,
 static void walk_file(struct walk *walk, yyjson_val *root)
 {
     if (yyjson_obj_get(root, "shared") == NULL) {
-        look_at(walk, root, "the kind");
+        check_doc(walk, root, "the kind");
     }
     yyjson_arr_iter columns = yyjson_arr_iter_with(yyjson_obj_get(root, "columns"));
     yyjson_val *column;
     while ((column = yyjson_arr_iter_next(&columns)) != NULL) {
-        look_at(walk, column, yyjson_get_str(yyjson_obj_get(column, "name")));
+        check_doc(walk, column, yyjson_get_str(yyjson_obj_get(column, "name")));
     }
     yyjson_obj_iter types = yyjson_obj_iter_with(yyjson_obj_get(root, "types"));
     yyjson_val *key;
@@ -85,7 +85,7 @@ static void every_kind_column_and_field_is_described(void **state)
 
 /* A custom kind may have thousands of fields with a common prefix and suffix. Hash collisions among
  * them would slow down field lookups. */
-static void names_that_are_alike_lie_apart(void **state)
+static void similar_field_names_hash_differently(void **state)
 {
     enum { NAMES = 10000 };
     char name[64];
@@ -103,7 +103,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_column_and_field_is_described),
-        cmocka_unit_test(names_that_are_alike_lie_apart),
+        cmocka_unit_test(similar_field_names_hash_differently),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -34,7 +34,7 @@ static int teardown(void **state)
 
 /* Returns the dependency order as "a b c", or the first issue as "field: message". The string is in
  * the arena. */
-static const char *reading(struct fixture *fixture, const char *spec)
+static const char *read_spec(struct fixture *fixture, const char *spec)
 {
     yyjson_doc *doc = NULL;
     struct tt_issues issues;
@@ -57,9 +57,9 @@ static const char *reading(struct fixture *fixture, const char *spec)
         assert_true(r == TT_EINVALID || r == TT_ETOOLARGE);
         return tt_arena_printf(fixture->arena, "%s", tt_err_cause(&err));
     }
-    for (uint32_t i = 0; i < graph.part_count; i++) {
+    for (uint32_t i = 0; i < graph.resource_count; i++) {
         tt_buf_printf(&text, "%s%.*s", i > 0 ? " " : "",
-                      TT_STR_ARG(graph.parts[graph.order[i]].name));
+                      TT_STR_ARG(graph.resources[graph.order[i]].name));
     }
     return tt_arena_strndup(fixture->arena, text.ptr, text.len);
 }
@@ -76,7 +76,7 @@ static const char *reading(struct fixture *fixture, const char *spec)
 #define AT(index)      "spec.resources[" index "].object"
 
 static const struct {
-    const char *what, *spec, *wanted;
+    const char *what, *spec, *expected;
 } cases[] = {
     {"nothing refers to anything: as listed", ALL(MAP("b", "") "," MAP("a", "")), "b a"},
     {"needs come first, also out of texts",
@@ -142,16 +142,16 @@ static const struct {
          "0") ".data.x: b.data.x: there is no resource of this name; $${ is the text ${"},
 };
 
-static void each_stack_is_read_or_its_fault_is_named(void **state)
+static void each_spec_yields_its_order_or_error(void **state)
 {
     size_t failed = 0;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const char *is = reading(*state, cases[i].spec);
-        bool is_fine = cases[i].wanted != NULL ? strcmp(is, cases[i].wanted) == 0
-                                               : strstr(is, "spec.replicas") != NULL;
-        if (!is_fine) {
-            print_error("%s:\n  is     %s\n  wanted %s\n", cases[i].what, is,
-                        cases[i].wanted != NULL ? cases[i].wanted : "something of spec.replicas");
+        const char *actual = read_spec(*state, cases[i].spec);
+        bool matches = cases[i].expected != NULL ? strcmp(actual, cases[i].expected) == 0
+                                               : strstr(actual, "spec.replicas") != NULL;
+        if (!matches) {
+            print_error("%s:\n  is     %s\n  wanted %s\n", cases[i].what, actual,
+                        cases[i].expected != NULL ? cases[i].expected : "something of spec.replicas");
             failed++;
         }
     }
@@ -159,7 +159,7 @@ static void each_stack_is_read_or_its_fault_is_named(void **state)
 }
 
 /* Returns the result of read_spec() for `count` ConfigMaps that each use a parameter of 500 kB. */
-static const char *reading_of_copies(struct fixture *fixture, unsigned count)
+static const char *read_copies(struct fixture *fixture, unsigned count)
 {
     TT_AUTO_BUF struct tt_buf spec;
     tt_buf_init(&spec, 1 << 20);
@@ -168,16 +168,16 @@ static const char *reading_of_copies(struct fixture *fixture, unsigned count)
         tt_buf_printf(&spec, "%s" MAP("r%u", "\"x\":\"${parameters.p}\""), i > 0 ? "," : "", i);
     }
     tt_buf_c(&spec, "]}");
-    return reading(fixture, spec.ptr);
+    return read_spec(fixture, spec.ptr);
 }
 
-static void parameters_make_only_so_much_of_a_stack(void **state)
+static void parameter_expansion_is_limited(void **state)
 {
-    assert_string_equal(reading_of_copies(*state, 3), "r0 r1 r2");
-    assert_non_null(strstr(reading_of_copies(*state, 1000), "more than 256 MiB"));
+    assert_string_equal(read_copies(*state, 3), "r0 r1 r2");
+    assert_non_null(strstr(read_copies(*state, 1000), "more than 256 MiB"));
 }
 
-static void paths_lead_to_values(void **state)
+static void paths_resolve_to_values(void **state)
 {
     struct fixture *fixture = *state;
     yyjson_doc *doc = NULL;
@@ -197,9 +197,9 @@ static void paths_lead_to_values(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_stack_is_read_or_its_fault_is_named, setup, teardown),
-        cmocka_unit_test_setup_teardown(parameters_make_only_so_much_of_a_stack, setup, teardown),
-        cmocka_unit_test_setup_teardown(paths_lead_to_values, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_spec_yields_its_order_or_error, setup, teardown),
+        cmocka_unit_test_setup_teardown(parameter_expansion_is_limited, setup, teardown),
+        cmocka_unit_test_setup_teardown(paths_resolve_to_values, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -86,7 +86,7 @@ static void write_fields(struct tt_buf *text, yyjson_mut_val *fields)
 static const char *plan(struct fixture *fixture, const char *objects)
 {
     yyjson_doc *doc = NULL;
-    yyjson_mut_doc *answer = tt_json_new(fixture->arena);
+    yyjson_mut_doc *response = tt_json_new(fixture->arena);
     yyjson_mut_val *root = NULL, *change;
     struct tt_err err;
     TT_AUTO_BUF struct tt_buf text;
@@ -102,7 +102,7 @@ static const char *plan(struct fixture *fixture, const char *objects)
                                           .text = text_of,
                                           .may_read = may_read,
                                           .admit = admit};
-    int r = tt_plan_make(&source, answer, &root, &err);
+    int r = tt_plan_create(&source, response, &root, &err);
     if (r != TT_OK) {
         fail_msg("%s", tt_err_cause(&err));
     }
@@ -177,12 +177,12 @@ static void put_fixed(struct fixture *fixture)
             "fixed", MARK) ",\"immutable\":true,\"data\":{\"a\":\"1\"}}");
 }
 
-static void assert_plan(struct fixture *fixture, const char *objects, const char *wanted)
+static void assert_plan(struct fixture *fixture, const char *objects, const char *expected)
 {
-    assert_string_equal(plan(fixture, objects), wanted);
+    assert_string_equal(plan(fixture, objects), expected);
 }
 
-static void plain_objects_are_planned_as_apply_would_do_it(void **state)
+static void plain_objects_are_planned_like_apply(void **state)
 {
     struct fixture *fixture = *state;
     put(fixture, "o/core/configmaps/default/is", MAP("is", "\"a\":\"1\",\"b\":\"x\""));
@@ -196,16 +196,16 @@ static void plain_objects_are_planned_as_apply_would_do_it(void **state)
                 "refuse - - ConfigMap theirs not yours 2\n");
 }
 
-static void what_is_not_known_yet_is_marked(void **state)
+static void unknown_values_are_marked(void **state)
 {
     static const char last[] =
         PART_MAP("last", "\"n\":\"${web.status.replicas} of ${config.data.size}\"");
     static const char first[] = PART_MAP("first", "\"size\":\"${config.data.size}\"");
     static const char config[] = PART_MAP("config", "\"size\":\"1\"");
     struct fixture *fixture = *state;
-    const char *wish =
+    const char *desired =
         tt_arena_printf(fixture->arena, SHOP("%s,%s,%s,%s"), last, config, PART("web", WEB), first);
-    assert_plan(fixture, wish,
+    assert_plan(fixture, desired,
                 "create - - Stack shop - -\n"
                 "  spec.resources[last].name after=\"last\"\n"
                 "  spec.resources[config].name after=\"config\"\n"
@@ -259,7 +259,7 @@ static void parameters_of_secrets_are_not_shown(void **state)
 
 /* The Stack has an immutable resource that changes and two removed resources, one of them
  * retained. */
-static void a_changed_stack_says_what_is_replaced_and_what_goes(void **state)
+static void changed_stack_lists_replacements_and_removals(void **state)
 {
     struct fixture *fixture = *state;
     put(fixture, "o/infra.tutti.dev/stacks/default/shop",
@@ -288,7 +288,7 @@ static void a_changed_stack_says_what_is_replaced_and_what_goes(void **state)
 }
 
 /* The status of the old object does not predict the status of its replacement. */
-static void who_uses_what_is_replaced_changes_too(void **state)
+static void dependents_of_a_replaced_resource_change(void **state)
 {
     struct fixture *fixture = *state;
     put(fixture, "o/apps/deployments/default/web",
@@ -308,7 +308,7 @@ static void who_uses_what_is_replaced_changes_too(void **state)
 
 /* The inventory row names the current object. The replacement gets the next free name, and
  * references resolve to that name. */
-static void a_replacement_that_is_made_first_has_another_name(void **state)
+static void create_first_replacement_gets_a_new_name(void **state)
 {
     struct fixture *fixture = *state;
     put(fixture, "o/core/configmaps/default/fixed-3",
@@ -329,7 +329,7 @@ static void a_replacement_that_is_made_first_has_another_name(void **state)
                                  "  data[of] after=\"fixed-4\"\n"));
 }
 
-static void what_may_not_be_read_is_refused_whatever_is_stored(void **state)
+static void unreadable_object_is_rejected_regardless_of_content(void **state)
 {
     static const char refusal[] = "refuse - - ConfigMap hidden unseen -\n";
     struct fixture *fixture = *state;
@@ -339,7 +339,7 @@ static void what_may_not_be_read_is_refused_whatever_is_stored(void **state)
     assert_plan(fixture, "[" FIXED("hidden", "\"a\":\"wrong\"") "]", refusal);
 }
 
-static void what_may_not_be_read_is_not_told_by_way_of_a_stack(void **state)
+static void unreadable_object_does_not_leak_through_a_stack(void **state)
 {
     static const char hidden[] = PART_MAP("hidden", "");
     static const char user[] = PART_MAP("user", "\"a\":\"${hidden.data.a}\"");
@@ -356,7 +356,7 @@ static void what_may_not_be_read_is_not_told_by_way_of_a_stack(void **state)
     assert_null(strstr(text, "hunter2"));
 }
 
-static void outputs_of_an_inner_stack_follow_from_its_plan(void **state)
+static void nested_stack_outputs_follow_from_its_plan(void **state)
 {
 #define GIVING(value)                                                                              \
     "\"parameters\":{\"p\":\"" value "\"},\"outputs\":{\"v\":\"${parameters.p}\"}," RESOURCES("")
@@ -374,7 +374,7 @@ static void outputs_of_an_inner_stack_follow_from_its_plan(void **state)
 #undef GIVING
 }
 
-static void a_stack_sees_what_earlier_objects_of_the_wish_become(void **state)
+static void stack_sees_planned_state_of_earlier_objects(void **state)
 {
     static const char *const earlier[][2] = {
         {MAP("src", "\"k\":\"2\""), "configmap/src:data.k"},
@@ -384,17 +384,17 @@ static void a_stack_sees_what_earlier_objects_of_the_wish_become(void **state)
     put(fixture, "o/core/configmaps/default/src", MAP("src", "\"k\":\"1\""));
     put_fixed(fixture);
     for (size_t i = 0; i < sizeof earlier / sizeof earlier[0]; i++) {
-        const char *wish = tt_arena_printf(
+        const char *desired = tt_arena_printf(
             fixture->arena,
             "[%s," STACK("shop", RESOURCES(PART("fixed", FIXED("fixed", "\"a\":\"${%s}\"")))) "]",
             earlier[i][0], earlier[i][1]);
-        assert_non_null(strstr(plan(fixture, wish),
+        assert_non_null(strstr(plan(fixture, desired),
                                "replace default/shop fixed ConfigMap fixed data 2\n"
                                "  data[a] before=\"1\" after=\"2\"\n"));
     }
 }
 
-static void an_inner_stack_that_retains_lets_go_of_its_objects(void **state)
+static void retaining_nested_stack_releases_its_objects(void **state)
 {
     struct fixture *fixture = *state;
     put_row(
@@ -412,7 +412,7 @@ static void an_inner_stack_that_retains_lets_go_of_its_objects(void **state)
 }
 
 /* Servers are in the same API group as Stacks. */
-static void a_server_that_goes_takes_nothing_from_a_stack_of_its_name(void **state)
+static void deleting_a_server_spares_a_stack_of_the_same_name(void **state)
 {
     struct fixture *fixture = *state;
     put_row(
@@ -481,7 +481,7 @@ static void assert_fixed(struct fixture *fixture, const char *kind, const char *
     }
 }
 
-static void what_is_certain_is_told_from_what_is_known_later(void **state)
+static void certain_and_possible_replacements_are_distinguished(void **state)
 {
 #define LATER "\"${new.metadata.uid}\""
     static const char maybe[] = "data, unless what is known later is as before";
@@ -502,7 +502,7 @@ static void what_is_certain_is_told_from_what_is_known_later(void **state)
 }
 
 /* No resource of the Stack "shop" depends on "k". */
-static void a_change_reaches_another_stack_by_way_of_an_output(void **state)
+static void change_reaches_another_stack_through_an_output(void **state)
 {
 #define OUTPUTS "\"outputs\":{\"o\":\"${k.data.a}\"},"
 #define FIRST   STACK("shop", OUTPUTS RESOURCES(PART_MAP("k", "\"a\":\"2\"")))
@@ -522,7 +522,7 @@ static void a_change_reaches_another_stack_by_way_of_an_output(void **state)
 #undef OUTPUTS
 }
 
-static void a_change_that_an_earlier_stack_has_not_seen_says_so(void **state)
+static void change_unseen_by_an_earlier_stack_is_flagged(void **state)
 {
 #define USER STACK("shop", RESOURCES(PART_MAP("user", "\"a\":\"${configmap/given:data.a}\"")))
     struct fixture *fixture = *state;
@@ -535,7 +535,7 @@ static void a_change_that_an_earlier_stack_has_not_seen_says_so(void **state)
 }
 
 /* Apply replaces the whole list, regardless of the last-applied annotation. */
-static void what_somebody_has_added_to_a_resource_is_told(void **state)
+static void out_of_band_resource_field_is_reported(void **state)
 {
     struct fixture *fixture = *state;
     yyjson_mut_doc *doc = NULL;
@@ -543,7 +543,7 @@ static void what_somebody_has_added_to_a_resource_is_told(void **state)
     tt_buf_init(&text, 1 << 16);
     assert_int_equal(tt_json_parse(fixture->arena,
                                    TT_STR(STACK("shop", RESOURCES(PART_MAP("a", "")))),
-                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                                   TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
                      0);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     yyjson_mut_val *first = yyjson_mut_arr_get_first(tt_json_mut_get(root, "spec.resources"));
@@ -556,7 +556,7 @@ static void what_somebody_has_added_to_a_resource_is_told(void **state)
 }
 
 /* The Stack is close to the object size limit, so its change is computed twice. */
-static void an_edit_of_all_resources_of_the_largest_stack_has_room(void **state)
+static void editing_all_resources_of_the_largest_stack_fits(void **state)
 {
     struct fixture *fixture = *state;
     const char *lists[2];
@@ -586,38 +586,38 @@ static void an_edit_of_all_resources_of_the_largest_stack_has_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(plain_objects_are_planned_as_apply_would_do_it, setup,
+        cmocka_unit_test_setup_teardown(plain_objects_are_planned_like_apply, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_is_not_known_yet_is_marked, setup, teardown),
+        cmocka_unit_test_setup_teardown(unknown_values_are_marked, setup, teardown),
         cmocka_unit_test_setup_teardown(secrets_are_not_shown, setup, teardown),
         cmocka_unit_test_setup_teardown(parameters_of_secrets_are_not_shown, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_changed_stack_says_what_is_replaced_and_what_goes, setup,
+        cmocka_unit_test_setup_teardown(changed_stack_lists_replacements_and_removals, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(who_uses_what_is_replaced_changes_too, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_replacement_that_is_made_first_has_another_name, setup,
+        cmocka_unit_test_setup_teardown(dependents_of_a_replaced_resource_change, setup, teardown),
+        cmocka_unit_test_setup_teardown(create_first_replacement_gets_a_new_name, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_refused_whatever_is_stored, setup,
+        cmocka_unit_test_setup_teardown(unreadable_object_is_rejected_regardless_of_content, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_may_not_be_read_is_not_told_by_way_of_a_stack, setup,
+        cmocka_unit_test_setup_teardown(unreadable_object_does_not_leak_through_a_stack, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(outputs_of_an_inner_stack_follow_from_its_plan, setup,
+        cmocka_unit_test_setup_teardown(nested_stack_outputs_follow_from_its_plan, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_stack_sees_what_earlier_objects_of_the_wish_become, setup,
+        cmocka_unit_test_setup_teardown(stack_sees_planned_state_of_earlier_objects, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(an_inner_stack_that_retains_lets_go_of_its_objects, setup,
+        cmocka_unit_test_setup_teardown(retaining_nested_stack_releases_its_objects, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_server_that_goes_takes_nothing_from_a_stack_of_its_name,
+        cmocka_unit_test_setup_teardown(deleting_a_server_spares_a_stack_of_the_same_name,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(an_unknown_value_hides_no_replacement, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_change_that_an_earlier_stack_has_not_seen_says_so, setup,
+        cmocka_unit_test_setup_teardown(change_unseen_by_an_earlier_stack_is_flagged, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_somebody_has_added_to_a_resource_is_told, setup,
+        cmocka_unit_test_setup_teardown(out_of_band_resource_field_is_reported, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(an_edit_of_all_resources_of_the_largest_stack_has_room,
+        cmocka_unit_test_setup_teardown(editing_all_resources_of_the_largest_stack_fits,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_certain_is_told_from_what_is_known_later, setup,
+        cmocka_unit_test_setup_teardown(certain_and_possible_replacements_are_distinguished, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_change_reaches_another_stack_by_way_of_an_output, setup,
+        cmocka_unit_test_setup_teardown(change_reaches_another_stack_through_an_output, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,7 +44,7 @@ static void an_entry_of_a_later_term_settles_all_earlier_ones_in_order(void **st
     assert_ptr_equal(forwarded_take(&forwarded, 13), &attempts[2]); /* still pending */
 }
 
-static void what_was_taken_is_not_settled(void **state)
+static void removed_attempt_is_not_settled(void **state)
 {
     (void)state;
     fill(3);
@@ -56,7 +56,7 @@ static void what_was_taken_is_not_settled(void **state)
     assert_null(forwarded_settled(&forwarded, 9));
 }
 
-static void a_snapshot_hides_what_was_meant_for_its_term_or_an_earlier_one(void **state)
+static void snapshot_hides_attempts_up_to_its_term(void **state)
 {
     (void)state;
     fill(3);
@@ -71,7 +71,7 @@ static void a_snapshot_hides_what_was_meant_for_its_term_or_an_earlier_one(void 
     assert_false(attempts[0].hidden);
 }
 
-static void each_of_many_is_found_by_its_request(void **state)
+static void attempts_are_found_by_request_id(void **state)
 {
     (void)state;
     fill(COUNT);
@@ -87,9 +87,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_entry_of_the_same_or_an_earlier_term_settles_nothing),
         cmocka_unit_test(an_entry_of_a_later_term_settles_all_earlier_ones_in_order),
-        cmocka_unit_test(what_was_taken_is_not_settled),
-        cmocka_unit_test(a_snapshot_hides_what_was_meant_for_its_term_or_an_earlier_one),
-        cmocka_unit_test(each_of_many_is_found_by_its_request),
+        cmocka_unit_test(removed_attempt_is_not_settled),
+        cmocka_unit_test(snapshot_hides_attempts_up_to_its_term),
+        cmocka_unit_test(attempts_are_found_by_request_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@ static struct copy copy_of(const struct server *server)
 }
 
 /* Restores the disk of a stopped server from `copy`. */
-static void put_back(struct server *server, const struct copy *copy)
+static void restore_disk(struct server *server, const struct copy *copy)
 {
     assert_null(server->node);
     server->disk.term = copy->term;
@@ -54,7 +54,7 @@ static struct cluster *cluster_with_copies(struct copy copies[3])
     return cluster;
 }
 
-static void a_member_with_an_older_copy_of_its_disk_ends_itself(void **state)
+static void member_with_a_stale_disk_exits(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -64,52 +64,52 @@ static void a_member_with_an_older_copy_of_its_disk_ends_itself(void **state)
     const struct copy copy = copy_of(follower);
     write_one(cluster, "two");
     server_crash(follower);
-    put_back(follower, &copy);
+    restore_disk(follower, &copy);
     server_start(follower);
     cluster_run(cluster, 200);
-    assert_int_equal(follower->fault, TT_ECONFLICT);
+    assert_int_equal(follower->fatal_code, TT_ECONFLICT);
     write_one(cluster, "three");
     cluster_free(cluster);
 }
 
 /* A single peer is enough to detect the stale disk, using its persisted watermarks. */
-static void an_older_copy_is_refused_after_all_were_down(void **state)
+static void stale_disk_is_rejected_after_a_full_outage(void **state)
 {
     (void)state;
     struct copy copies[3];
     struct cluster *cluster = cluster_with_copies(copies);
-    put_back(&cluster->servers[0], &copies[0]);
+    restore_disk(&cluster->servers[0], &copies[0]);
     server_start(&cluster->servers[0]);
     server_start(&cluster->servers[1]);
     cluster_run(cluster, 10000);
-    assert_int_equal(cluster->servers[0].fault, TT_ECONFLICT);
-    assert_int_equal(cluster->servers[1].fault, 0);
+    assert_int_equal(cluster->servers[0].fatal_code, TT_ECONFLICT);
+    assert_int_equal(cluster->servers[1].fatal_code, 0);
     assert_null(cluster_leader(cluster)); /* electing one could lose the second write */
     server_start(&cluster->servers[2]);
     write_one(cluster, "three");
     cluster_free(cluster);
 }
 
-static void two_older_copies_do_not_make_a_majority(void **state)
+static void two_stale_disks_do_not_form_a_quorum(void **state)
 {
     (void)state;
     struct copy copies[3];
     struct cluster *cluster = cluster_with_copies(copies);
     for (size_t i = 0; i < 2; i++) {
-        put_back(&cluster->servers[i], &copies[i]);
+        restore_disk(&cluster->servers[i], &copies[i]);
     }
     for (size_t i = 0; i < 3; i++) {
         server_start(&cluster->servers[i]);
     }
     cluster_run(cluster, 10000);
-    assert_int_equal(cluster->servers[0].fault, TT_ECONFLICT);
-    assert_int_equal(cluster->servers[1].fault, TT_ECONFLICT);
-    assert_int_equal(cluster->servers[2].fault, 0);
+    assert_int_equal(cluster->servers[0].fatal_code, TT_ECONFLICT);
+    assert_int_equal(cluster->servers[1].fatal_code, TT_ECONFLICT);
+    assert_int_equal(cluster->servers[2].fatal_code, 0);
     assert_null(cluster_leader(cluster));
     cluster_free(cluster);
 }
 
-static void a_vote_that_was_forgotten_is_noticed(void **state)
+static void lost_vote_is_detected(void **state)
 {
     (void)state;
     struct copy copies[3];
@@ -120,11 +120,11 @@ static void a_vote_that_was_forgotten_is_noticed(void **state)
     server_start(server);
     server_start(&cluster->servers[1]);
     cluster_run(cluster, 10000);
-    assert_int_equal(server->fault, TT_ECONFLICT);
+    assert_int_equal(server->fatal_code, TT_ECONFLICT);
     cluster_free(cluster);
 }
 
-static void whoever_only_lost_power_is_taken_back(void **state)
+static void member_rejoins_after_power_loss(void **state)
 {
     (void)state;
     struct copy copies[3];
@@ -135,7 +135,7 @@ static void whoever_only_lost_power_is_taken_back(void **state)
     server_start(&cluster->servers[2]);
     cluster_run(cluster, 3000);
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(cluster->servers[i].fault, 0);
+        assert_int_equal(cluster->servers[i].fatal_code, 0);
         assert_int_equal(cluster->servers[i].applied_count, 3);
     }
     cluster_free(cluster);
@@ -152,7 +152,7 @@ static bool is_member(const void *ctx, uint64_t member_id)
     return *present != 0;
 }
 
-static void marks_only_rise_and_are_there_again(void **state)
+static void watermarks_are_monotonic_and_persistent(void **state)
 {
     (void)state;
     TT_AUTO(tt_disk_memory) memory = tt_disk_memory_new();
@@ -186,12 +186,12 @@ static void marks_only_rise_and_are_there_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_with_an_older_copy_of_its_disk_ends_itself),
-        cmocka_unit_test(an_older_copy_is_refused_after_all_were_down),
-        cmocka_unit_test(two_older_copies_do_not_make_a_majority),
-        cmocka_unit_test(a_vote_that_was_forgotten_is_noticed),
-        cmocka_unit_test(whoever_only_lost_power_is_taken_back),
-        cmocka_unit_test(marks_only_rise_and_are_there_again),
+        cmocka_unit_test(member_with_a_stale_disk_exits),
+        cmocka_unit_test(stale_disk_is_rejected_after_a_full_outage),
+        cmocka_unit_test(two_stale_disks_do_not_form_a_quorum),
+        cmocka_unit_test(lost_vote_is_detected),
+        cmocka_unit_test(member_rejoins_after_power_loss),
+        cmocka_unit_test(watermarks_are_monotonic_and_persistent),
     };
     return cmocka_run_group_tests_name("raft/marks", tests, NULL, NULL);
 }

@@ -57,7 +57,7 @@ static void survives_encoding_with_every_role(void **state)
     tt_bytes_unref(bytes);
 }
 
-static void refuses_every_truncation_and_random_damage_without_reading_beyond(void **state)
+static void damaged_encoding_is_rejected_without_overread(void **state)
 {
     (void)state;
     struct tt_membership before = voters(3);
@@ -82,12 +82,12 @@ static void refuses_every_truncation_and_random_damage_without_reading_beyond(vo
     tt_bytes_unref(bytes);
 }
 
-static void a_server_goes_from_spare_to_standby_to_voter_and_never_back(void **state)
+static void roles_are_promoted_in_order_and_never_demoted(void **state)
 {
     (void)state;
     struct tt_membership membership = voters(3);
-    struct tt_member spare = newcomer();
-    assert_int_equal(tt_membership_add(&membership, &spare, NULL), 0);
+    struct tt_member non_voter = newcomer();
+    assert_int_equal(tt_membership_add(&membership, &non_voter, NULL), 0);
     assert_int_equal(tt_membership_get(&membership, 99)->role, TT_ROLE_SPARE);
     assert_int_equal(tt_membership_promote(&membership, 99, TT_ROLE_VOTER, NULL), TT_ECONFLICT);
     assert_int_equal(tt_membership_promote(&membership, 99, TT_ROLE_STANDBY, NULL), 0);
@@ -102,20 +102,20 @@ static void the_same_id_name_or_address_is_not_added_twice(void **state)
     (void)state;
     struct tt_membership membership = voters(3);
     for (int what = 0; what < 3; what++) {
-        struct tt_member twin = newcomer();
+        struct tt_member duplicate = newcomer();
         if (what == 0) {
-            twin.id = 2;
+            duplicate.id = 2;
         } else if (what == 1) {
-            (void)snprintf(twin.name, sizeof twin.name, "s2");
+            (void)snprintf(duplicate.name, sizeof duplicate.name, "s2");
         } else {
-            (void)snprintf(twin.peer_address, sizeof twin.peer_address, "10.0.0.2:7000");
+            (void)snprintf(duplicate.peer_address, sizeof duplicate.peer_address, "10.0.0.2:7000");
         }
-        assert_int_equal(tt_membership_add(&membership, &twin, NULL), TT_EEXISTS);
+        assert_int_equal(tt_membership_add(&membership, &duplicate, NULL), TT_EEXISTS);
     }
     assert_int_equal(membership.count, 3);
 }
 
-static void what_no_certificate_or_connection_could_fit_is_not_added(void **state)
+static void invalid_name_or_address_is_rejected(void **state)
 {
     (void)state;
     struct tt_membership membership = voters(3);
@@ -136,7 +136,7 @@ static void what_no_certificate_or_connection_could_fit_is_not_added(void **stat
     assert_int_equal(tt_membership_remove(&membership, 3, 2, NULL), 0);
 }
 
-static void a_voter_is_removed_only_while_a_majority_of_the_rest_is_reachable(void **state)
+static void voter_removal_requires_a_reachable_quorum(void **state)
 {
     (void)state;
     struct tt_membership membership = voters(3);
@@ -165,7 +165,7 @@ static void a_committed_configuration_proves_who_was_removed(void **state)
     assert_false(tt_membership_proves_removed(&committed, 51, added_at_50));
 }
 
-static void recovery_makes_a_sole_voter_in_a_new_term(void **state)
+static void recovery_creates_a_sole_voter_in_a_new_term(void **state)
 {
     (void)state;
     struct tt_membership membership = voters(3);
@@ -186,13 +186,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(survives_encoding_with_every_role),
-        cmocka_unit_test(refuses_every_truncation_and_random_damage_without_reading_beyond),
-        cmocka_unit_test(a_server_goes_from_spare_to_standby_to_voter_and_never_back),
+        cmocka_unit_test(damaged_encoding_is_rejected_without_overread),
+        cmocka_unit_test(roles_are_promoted_in_order_and_never_demoted),
         cmocka_unit_test(the_same_id_name_or_address_is_not_added_twice),
-        cmocka_unit_test(what_no_certificate_or_connection_could_fit_is_not_added),
-        cmocka_unit_test(a_voter_is_removed_only_while_a_majority_of_the_rest_is_reachable),
+        cmocka_unit_test(invalid_name_or_address_is_rejected),
+        cmocka_unit_test(voter_removal_requires_a_reachable_quorum),
         cmocka_unit_test(a_committed_configuration_proves_who_was_removed),
-        cmocka_unit_test(recovery_makes_a_sole_voter_in_a_new_term),
+        cmocka_unit_test(recovery_creates_a_sole_voter_in_a_new_term),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

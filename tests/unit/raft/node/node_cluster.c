@@ -50,19 +50,19 @@ static void server_peers(void *ctx, const struct tt_member *members, size_t coun
 
 static void server_propose_done(void *ctx, struct tt_propose_op *op)
 {
-    ((struct server *)ctx)->cluster->answered++;
+    ((struct server *)ctx)->cluster->completed++;
     op->ctx = ctx;
 }
 
 static void server_read_done(void *ctx, struct tt_read_op *op)
 {
-    ((struct server *)ctx)->cluster->answered++;
+    ((struct server *)ctx)->cluster->completed++;
     op->ctx = ctx;
 }
 
 static void server_change_done(void *ctx, struct tt_change_op *op)
 {
-    ((struct server *)ctx)->cluster->answered++;
+    ((struct server *)ctx)->cluster->completed++;
     op->ctx = ctx;
 }
 
@@ -71,9 +71,9 @@ static void server_leading(void *ctx, uint64_t term)
     ((struct server *)ctx)->leading = term;
 }
 
-static void server_fault(void *ctx, const struct tt_err *err)
+static void server_fatal(void *ctx, const struct tt_err *err)
 {
-    ((struct server *)ctx)->fault = err->code;
+    ((struct server *)ctx)->fatal_code = err->code;
 }
 
 static int server_stamp(void *ctx, uint8_t *command, size_t size, uint64_t wall_ms,
@@ -143,12 +143,12 @@ static void server_snapshot_read(void *ctx, uint64_t peer_id, uint64_t index, ui
 }
 
 static void server_snapshot_stage(void *ctx, const struct tt_node_snapshot *meta, uint64_t offset,
-                                  struct tt_bytes *piece)
+                                  struct tt_bytes *chunk)
 {
     struct server *server = ctx;
-    assert_true(offset + piece->size <= meta->file_size);
+    assert_true(offset + chunk->size <= meta->file_size);
     server->snapshot_stages++;
-    tt_bytes_unref(piece);
+    tt_bytes_unref(chunk);
 }
 
 static void server_log_submit(void *ctx, struct tt_wal_req *req)
@@ -226,7 +226,7 @@ void server_start(struct server *server)
         .log = {server_log_submit, server},
         .io = {server_send, server_set_timer, server_peers, NULL, server_removed,
                server_propose_done, server_read_done, server_change_done, server_leading,
-               server_fault, server},
+               server_fatal, server},
         .snapshots = {.take = server_snapshot_take,
                       .read = server_snapshot_read,
                       .stage = server_snapshot_stage,
@@ -237,7 +237,7 @@ void server_start(struct server *server)
     server->clock = (struct tt_clock){cluster_clock_ns, cluster_clock_wall, server->cluster};
     server->log_first = NULL;
     server->log_last = &server->log_first;
-    server->fault = 0;
+    server->fatal_code = 0;
     server->node = tt_node_new(&config);
     server->disk.first_index = server->entry_base + 1;
     server->disk.entries = server->entries;

@@ -2,22 +2,22 @@
  * no effect. */
 #include "tests/unit/raft/node/node_cluster.h"
 
-enum { STRANGER = 4000, FAR = 1000 };
+enum { NON_MEMBER = 4000, FAR = 1000 };
 
 /* Delivers a frame from the peer `from`, as if the transport had accepted it. The frame claims a
  * complete log, so that the receiver does not suspect a stale disk. */
-static void say(struct server *to, uint64_t from, Tt__Peer__Message *message, const char *payload)
+static void send_message(struct server *to, uint64_t from, Tt__Peer__Message *message, const char *payload)
 {
     message->ballot = 2 * FAR;
     message->stored = message->kept = FAR;
     struct tt_bytes *head = peer_encode(peer_cluster_hash("test"), message);
-    struct tt_bytes *piece = tt_bytes_new(payload, strlen(payload));
-    struct tt_bytes *parts[] = {head, piece};
+    struct tt_bytes *attachment = tt_bytes_new(payload, strlen(payload));
+    struct tt_bytes *parts[] = {head, attachment};
     struct tt_bytes *frame = tt_bytes_join(parts, 2);
     tt_node_receive(to->node, from, frame);
     tt_node_turn(to->node);
     tt_bytes_unref(frame);
-    tt_bytes_unref(piece);
+    tt_bytes_unref(attachment);
     tt_bytes_unref(head);
 }
 
@@ -35,10 +35,10 @@ static void heartbeat(struct server *to, uint64_t from, uint64_t term)
     append.term = term;
     message.body_case = TT__PEER__MESSAGE__BODY_APPEND_ENTRIES;
     message.append_entries = &append;
-    say(to, from, &message, "");
+    send_message(to, from, &message, "");
 }
 
-static void ask_for_a_vote(struct server *to, uint64_t from, uint64_t term)
+static void request_vote(struct server *to, uint64_t from, uint64_t term)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__RequestVote vote = TT__PEER__REQUEST_VOTE__INIT;
@@ -47,40 +47,40 @@ static void ask_for_a_vote(struct server *to, uint64_t from, uint64_t term)
     vote.disrupt_leader = true;
     message.body_case = TT__PEER__MESSAGE__BODY_REQUEST_VOTE;
     message.request_vote = &vote;
-    say(to, from, &message, "");
+    send_message(to, from, &message, "");
 }
 
-static void answer_an_append(struct server *to, uint64_t from, uint64_t term)
+static void send_append_result(struct server *to, uint64_t from, uint64_t term)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__AppendEntriesResult result = TT__PEER__APPEND_ENTRIES_RESULT__INIT;
     result.term = term;
     message.body_case = TT__PEER__MESSAGE__BODY_APPEND_ENTRIES_RESULT;
     message.append_entries_result = &result;
-    say(to, from, &message, "");
+    send_message(to, from, &message, "");
 }
 
-static void ask_to_lead(struct server *to, uint64_t from, uint64_t term)
+static void send_timeout_now(struct server *to, uint64_t from, uint64_t term)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__TimeoutNow now = TT__PEER__TIMEOUT_NOW__INIT;
     now.term = term;
     message.body_case = TT__PEER__MESSAGE__BODY_TIMEOUT_NOW;
     message.timeout_now = &now;
-    say(to, from, &message, "");
+    send_message(to, from, &message, "");
 }
 
 /* Claims that the receiver once had more state. A server that receives this claim from a voter
  * concludes that its disk is stale and exits. */
-static void claim_to_know_better(struct server *to, uint64_t from)
+static void claim_stale_disk(struct server *to, uint64_t from)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
-    Tt__Peer__ReadIndex ask = TT__PEER__READ_INDEX__INIT;
+    Tt__Peer__ReadIndex request = TT__PEER__READ_INDEX__INIT;
     message.observed_ballot = 2 * FAR;
     message.observed_kept = FAR;
     message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
-    message.read_index = &ask;
-    say(to, from, &message, "");
+    message.read_index = &request;
+    send_message(to, from, &message, "");
 }
 
 static void forward(struct server *to, uint64_t from, const char *command)
@@ -96,10 +96,10 @@ static void forward(struct server *to, uint64_t from, const char *command)
     wire.n_timeout_ms = wire.n_size = 1;
     message.body_case = TT__PEER__MESSAGE__BODY_FORWARD;
     message.forward = &wire;
-    say(to, from, &message, command);
+    send_message(to, from, &message, command);
 }
 
-static void ask_for_a_removal(struct server *to, uint64_t from, uint64_t id)
+static void request_removal(struct server *to, uint64_t from, uint64_t id)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__Change wire = TT__PEER__CHANGE__INIT;
@@ -108,22 +108,22 @@ static void ask_for_a_removal(struct server *to, uint64_t from, uint64_t id)
     wire.id = id;
     message.body_case = TT__PEER__MESSAGE__BODY_CHANGE;
     message.change = &wire;
-    say(to, from, &message, "");
+    send_message(to, from, &message, "");
 }
 
-static void ask_for_an_index(struct server *to, uint64_t from)
+static void request_read_index(struct server *to, uint64_t from)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
-    Tt__Peer__ReadIndex ask = TT__PEER__READ_INDEX__INIT;
-    ask.request = 1;
-    ask.term = term_of(to);
+    Tt__Peer__ReadIndex request = TT__PEER__READ_INDEX__INIT;
+    request.request = 1;
+    request.term = term_of(to);
     message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
-    message.read_index = &ask;
-    say(to, from, &message, "");
+    message.read_index = &request;
+    send_message(to, from, &message, "");
 }
 
 /* Announces a configuration of `members` at `index`. */
-static void tell(struct server *to, uint64_t from, uint64_t index,
+static void announce_config(struct server *to, uint64_t from, uint64_t index,
                  const struct tt_membership *members)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -135,7 +135,7 @@ static void tell(struct server *to, uint64_t from, uint64_t index,
     info.known.len = config->size;
     message.body_case = TT__PEER__MESSAGE__BODY_MEMBER_INFO;
     message.member_info = &info;
-    say(to, from, &message, "");
+    send_message(to, from, &message, "");
     tt_bytes_unref(config);
 }
 
@@ -156,7 +156,7 @@ static void change(struct cluster *cluster, struct tt_change_op *op, enum tt_cha
 }
 
 /* Sends every kind of Raft message from `from` to the other servers, with a very high term. */
-static void abuse(struct cluster *cluster, uint64_t from)
+static void send_disruptive_messages(struct cluster *cluster, uint64_t from)
 {
     for (size_t i = 0; i < 3; i++) {
         struct server *server = &cluster->servers[i];
@@ -164,11 +164,11 @@ static void abuse(struct cluster *cluster, uint64_t from)
             continue;
         }
         heartbeat(server, from, FAR);
-        ask_for_a_vote(server, from, FAR);
-        answer_an_append(server, from, FAR);
-        ask_to_lead(server, from, FAR);
-        claim_to_know_better(server, from);
-        assert_int_equal(server->fault, 0);
+        request_vote(server, from, FAR);
+        send_append_result(server, from, FAR);
+        send_timeout_now(server, from, FAR);
+        claim_stale_disk(server, from);
+        assert_int_equal(server->fatal_code, 0);
     }
 }
 
@@ -183,7 +183,7 @@ static void assert_untouched(struct cluster *cluster, const struct server *leade
     assert_int_equal(op.code, 0);
 }
 
-static void a_stranger_is_not_heard_whatever_it_says(void **state)
+static void non_member_messages_are_ignored(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -191,39 +191,39 @@ static void a_stranger_is_not_heard_whatever_it_says(void **state)
     cluster_run(cluster, 100);
     uint64_t term = term_of(leader);
     size_t applied = leader->applied_count;
-    abuse(cluster, STRANGER);
+    send_disruptive_messages(cluster, NON_MEMBER);
     size_t frames = cluster_frames(cluster);
-    forward(leader, STRANGER, "forged");
-    ask_for_a_removal(leader, STRANGER, leader->id % 3 + 1);
-    ask_for_an_index(leader, STRANGER);
+    forward(leader, NON_MEMBER, "forged");
+    request_removal(leader, NON_MEMBER, leader->id % 3 + 1);
+    request_read_index(leader, NON_MEMBER);
     assert_int_equal(cluster_frames(cluster), frames); /* not even a response */
     assert_untouched(cluster, leader, term);
     assert_int_equal(leader->applied_count, applied + 1);
     cluster_free(cluster);
 }
 
-static void a_removed_member_is_not_heard_any_more(void **state)
+static void removed_member_messages_are_ignored(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
     struct server *leader = cluster_elect(cluster);
-    struct server *gone = &cluster->servers[leader->id % 3];
+    struct server *removed = &cluster->servers[leader->id % 3];
     struct tt_change_op op;
-    change(cluster, &op, TT_CHANGE_REMOVE, gone->id);
-    assert_false(tt_node_is_member(leader->node, gone->id, "s1") ||
-                 tt_node_is_member(leader->node, gone->id, "s2") ||
-                 tt_node_is_member(leader->node, gone->id, "s3"));
-    gone->cut = true;
+    change(cluster, &op, TT_CHANGE_REMOVE, removed->id);
+    assert_false(tt_node_is_member(leader->node, removed->id, "s1") ||
+                 tt_node_is_member(leader->node, removed->id, "s2") ||
+                 tt_node_is_member(leader->node, removed->id, "s3"));
+    removed->cut = true;
     uint64_t term = term_of(leader);
     size_t applied = leader->applied_count;
-    abuse(cluster, gone->id);
-    forward(leader, gone->id, "forged");
+    send_disruptive_messages(cluster, removed->id);
+    forward(leader, removed->id, "forged");
     assert_untouched(cluster, leader, term);
     assert_int_equal(leader->applied_count, applied + 1);
     cluster_free(cluster);
 }
 
-static void a_spare_hands_in_writes_and_neither_leads_nor_votes(void **state)
+static void non_voter_forwards_writes_but_cannot_lead_or_vote(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(4, 3);
@@ -237,7 +237,7 @@ static void a_spare_hands_in_writes_and_neither_leads_nor_votes(void **state)
     cluster_run(cluster, 20);
     assert_int_equal(leader->applied_count, applied + 1);
     assert_string_equal(leader->applied[applied], "of a client");
-    abuse(cluster, 4);
+    send_disruptive_messages(cluster, 4);
     assert_untouched(cluster, leader, term);
     cluster_free(cluster);
 }
@@ -256,7 +256,7 @@ static void a_member_is_known_by_its_id_and_name(void **state)
 
 /* While the follower is partitioned, server 4 joins, another server is removed and 4 becomes
  * leader. The follower's configuration therefore does not contain its leader. */
-static void a_follower_that_was_away_hears_a_leader_it_cannot_know(void **state)
+static void returning_follower_accepts_a_newly_added_leader(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(4, 3);
@@ -294,24 +294,24 @@ static void only_a_member_with_a_log_vouches_for_others(void **state)
     change(cluster, &op, TT_CHANGE_ADD, 4);
     struct tt_membership more = cluster->first;
     more.members[more.count++] = (struct tt_member){
-        .id = STRANGER, .name = "x", .peer_address = "127.0.0.1:9", .role = TT_ROLE_VOTER};
-    tell(leader, STRANGER, 900, &more);
-    tell(leader, 4, 900, &more);
-    assert_false(tt_node_is_member(leader->node, STRANGER, "x"));
-    tell(leader, leader->id % 3 + 1, 1, &more); /* older than the leader's configuration */
-    assert_false(tt_node_is_member(leader->node, STRANGER, "x"));
-    tell(leader, leader->id % 3 + 1, 900, &more);
-    assert_true(tt_node_is_member(leader->node, STRANGER, "x"));
+        .id = NON_MEMBER, .name = "x", .peer_address = "127.0.0.1:9", .role = TT_ROLE_VOTER};
+    announce_config(leader, NON_MEMBER, 900, &more);
+    announce_config(leader, 4, 900, &more);
+    assert_false(tt_node_is_member(leader->node, NON_MEMBER, "x"));
+    announce_config(leader, leader->id % 3 + 1, 1, &more); /* older than the leader's configuration */
+    assert_false(tt_node_is_member(leader->node, NON_MEMBER, "x"));
+    announce_config(leader, leader->id % 3 + 1, 900, &more);
+    assert_true(tt_node_is_member(leader->node, NON_MEMBER, "x"));
     cluster_free(cluster);
 }
 
 /* A joining server ignores all senders except the members introduced to it. */
-static void a_new_server_hears_whom_it_was_told_of(void **state)
+static void new_server_accepts_only_introduced_members(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(2, 1);
     struct server *fresh = &cluster->servers[1];
-    heartbeat(fresh, STRANGER, FAR);
+    heartbeat(fresh, NON_MEMBER, FAR);
     assert_int_equal(term_of(fresh), 0);
     heartbeat(fresh, 1, 7);
     assert_int_equal(term_of(fresh), 7);
@@ -324,8 +324,8 @@ static void a_removal_and_its_command_are_one_entry(void **state)
     struct cluster *cluster = cluster_new(3, 3);
     struct server *leader = cluster_elect(cluster);
     struct server *follower = &cluster->servers[leader->id % 3];
-    struct server *gone = &cluster->servers[follower->id % 3];
-    struct tt_change_op op = {.code = 1, .kind = TT_CHANGE_REMOVE, .member.id = gone->id};
+    struct server *removed = &cluster->servers[follower->id % 3];
+    struct tt_change_op op = {.code = 1, .kind = TT_CHANGE_REMOVE, .member.id = removed->id};
     cluster_run(cluster, 100);
     size_t applied = leader->applied_count;
     op.command = tt_bytes_new("?", 1); /* invalid command: no member is removed */
@@ -356,13 +356,13 @@ static void a_removal_and_its_command_are_one_entry(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stranger_is_not_heard_whatever_it_says),
-        cmocka_unit_test(a_removed_member_is_not_heard_any_more),
-        cmocka_unit_test(a_spare_hands_in_writes_and_neither_leads_nor_votes),
+        cmocka_unit_test(non_member_messages_are_ignored),
+        cmocka_unit_test(removed_member_messages_are_ignored),
+        cmocka_unit_test(non_voter_forwards_writes_but_cannot_lead_or_vote),
         cmocka_unit_test(a_member_is_known_by_its_id_and_name),
-        cmocka_unit_test(a_follower_that_was_away_hears_a_leader_it_cannot_know),
+        cmocka_unit_test(returning_follower_accepts_a_newly_added_leader),
         cmocka_unit_test(only_a_member_with_a_log_vouches_for_others),
-        cmocka_unit_test(a_new_server_hears_whom_it_was_told_of),
+        cmocka_unit_test(new_server_accepts_only_introduced_members),
         cmocka_unit_test(a_removal_and_its_command_are_one_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

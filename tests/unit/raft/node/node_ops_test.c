@@ -24,7 +24,7 @@ static void change(struct server *server, struct tt_change_op *op, enum tt_chang
     tt_node_turn(server->node);
 }
 
-static void a_read_sees_what_was_confirmed_before_on_leader_and_follower(void **state)
+static void reads_see_acknowledged_writes_on_any_member(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -110,7 +110,7 @@ static void a_cluster_grows_from_one_to_two_and_back(void **state)
     cluster_free(cluster);
 }
 
-static void a_server_that_does_not_answer_is_not_promoted(void **state)
+static void unresponsive_server_is_not_promoted(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(1, 1);
@@ -170,7 +170,7 @@ static void writes_queue_until_the_next_leader_has_stored_everything(void **stat
     cluster_free(cluster);
 }
 
-static void a_transfer_to_one_that_stores_nothing_lets_writes_go_on(void **state)
+static void writes_resume_after_a_stalled_transfer(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -190,7 +190,7 @@ static void a_transfer_to_one_that_stores_nothing_lets_writes_go_on(void **state
     cluster_free(cluster);
 }
 
-static void a_leader_hands_over_before_it_is_removed(void **state)
+static void leader_transfers_leadership_before_removal(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -207,7 +207,7 @@ static void a_leader_hands_over_before_it_is_removed(void **state)
     cluster_free(cluster);
 }
 
-static void a_sole_voter_neither_hands_over_nor_goes(void **state)
+static void sole_voter_rejects_transfer_and_removal(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(1, 1);
@@ -230,22 +230,22 @@ static enum tt_server_state state_of(const struct server *server)
     return view.state;
 }
 
-static void a_removal_is_believed_unless_a_newer_configuration_says_otherwise(void **state)
+static void removal_notice_is_accepted_unless_stale(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
     struct server *leader = cluster_elect(cluster);
     struct server *follower = &cluster->servers[leader == &cluster->servers[0]];
     struct tt_change_op op;
-    tt_node_hear_removed(follower->node, 1); /* its configuration at 1 includes it */
+    tt_node_report_removed(follower->node, 1); /* its configuration at 1 includes it */
     assert_int_equal(state_of(follower), TT_STATE_FOLLOWER);
     assert_int_equal(follower->removed_index, 0);
     change(leader, &op, TT_CHANGE_REMOVE, follower->id);
     cluster_run(cluster, 300);
     assert_int_equal(op.code, 0);
     assert_int_not_equal(state_of(follower), TT_STATE_REMOVED); /* it has not been notified */
-    tt_node_hear_removed(follower->node, 7);
-    tt_node_hear_removed(follower->node, 9);
+    tt_node_report_removed(follower->node, 7);
+    tt_node_report_removed(follower->node, 9);
     assert_int_equal(state_of(follower), TT_STATE_REMOVED);
     assert_int_equal(follower->removed_index, 7);
     struct tt_propose_op write;
@@ -256,7 +256,7 @@ static void a_removal_is_believed_unless_a_newer_configuration_says_otherwise(vo
     cluster_free(cluster);
 }
 
-static void a_server_does_not_ask_for_its_own_removal(void **state)
+static void follower_cannot_request_its_own_removal(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -301,7 +301,7 @@ static void no_snapshot_is_begun_during_a_change(void **state)
 
 /* Takes a snapshot on the leader and returns how many entries up to the snapshot's index remain in
  * its log. */
-static uint64_t kept_behind_a_snapshot(struct cluster *cluster, struct server *leader)
+static uint64_t trailing_after_snapshot(struct cluster *cluster, struct server *leader)
 {
     struct tt_change_op op;
     change(leader, &op, TT_CHANGE_SNAPSHOT, 0);
@@ -326,7 +326,7 @@ static void write_entries(struct cluster *cluster, struct server *leader, const 
     }
 }
 
-static void what_stays_behind_a_snapshot_is_bounded_in_entries_and_bytes(void **state)
+static void trailing_log_is_bounded_in_entries_and_bytes(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(1, 1);
@@ -336,13 +336,13 @@ static void what_stays_behind_a_snapshot_is_bounded_in_entries_and_bytes(void **
     large[sizeof large - 1] = '\0';
     cluster_run(cluster, 100);
     write_entries(cluster, leader, "s", 4200);
-    assert_int_equal(kept_behind_a_snapshot(cluster, leader), 4096);
+    assert_int_equal(trailing_after_snapshot(cluster, leader), 4096);
     write_entries(cluster, leader, large, 100);
-    assert_int_equal(kept_behind_a_snapshot(cluster, leader), TRAILING_SIZE / 4096);
+    assert_int_equal(trailing_after_snapshot(cluster, leader), TRAILING_SIZE / 4096);
     cluster_free(cluster);
 }
 
-static void stopping_answers_everything_that_is_out(void **state)
+static void stopping_completes_all_pending_operations(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -364,21 +364,21 @@ static void stopping_answers_everything_that_is_out(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_read_sees_what_was_confirmed_before_on_leader_and_follower),
+        cmocka_unit_test(reads_see_acknowledged_writes_on_any_member),
         cmocka_unit_test(reads_that_arrive_during_a_round_share_the_next),
         cmocka_unit_test(an_isolated_leader_serves_no_reads),
-        cmocka_unit_test(a_removal_is_believed_unless_a_newer_configuration_says_otherwise),
+        cmocka_unit_test(removal_notice_is_accepted_unless_stale),
         cmocka_unit_test(a_cluster_grows_from_one_to_two_and_back),
-        cmocka_unit_test(a_server_that_does_not_answer_is_not_promoted),
+        cmocka_unit_test(unresponsive_server_is_not_promoted),
         cmocka_unit_test(leadership_is_transferred_through_a_follower),
         cmocka_unit_test(writes_queue_until_the_next_leader_has_stored_everything),
-        cmocka_unit_test(a_transfer_to_one_that_stores_nothing_lets_writes_go_on),
-        cmocka_unit_test(a_leader_hands_over_before_it_is_removed),
-        cmocka_unit_test(a_sole_voter_neither_hands_over_nor_goes),
-        cmocka_unit_test(a_server_does_not_ask_for_its_own_removal),
+        cmocka_unit_test(writes_resume_after_a_stalled_transfer),
+        cmocka_unit_test(leader_transfers_leadership_before_removal),
+        cmocka_unit_test(sole_voter_rejects_transfer_and_removal),
+        cmocka_unit_test(follower_cannot_request_its_own_removal),
         cmocka_unit_test(no_snapshot_is_begun_during_a_change),
-        cmocka_unit_test(what_stays_behind_a_snapshot_is_bounded_in_entries_and_bytes),
-        cmocka_unit_test(stopping_answers_everything_that_is_out),
+        cmocka_unit_test(trailing_log_is_bounded_in_entries_and_bytes),
+        cmocka_unit_test(stopping_completes_all_pending_operations),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,7 +19,7 @@ static void three_servers_elect_one_leader_and_commit(void **state)
     cluster_free(cluster);
 }
 
-static void a_follower_forwards_and_answers_after_it_has_applied(void **state)
+static void follower_forwards_and_responds_after_applying(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -48,7 +48,7 @@ static struct tt_bytes *queue(struct server *server, struct tt_propose_op *op, c
     return command;
 }
 
-static void what_a_follower_forwards_in_one_turn_shares_frames(void **state)
+static void commands_forwarded_in_one_turn_share_frames(void **state)
 {
     (void)state;
     enum { COUNT = PEER_COMMANDS_MAX + 45 };
@@ -100,7 +100,7 @@ static void large_commands_are_forwarded_in_frames_of_about_a_mebibyte(void **st
     cluster_free(cluster);
 }
 
-static void a_stamp_goes_into_the_entry_and_not_into_the_command(void **state)
+static void stamping_modifies_the_entry_not_the_command(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -124,7 +124,7 @@ static void a_stamp_goes_into_the_entry_and_not_into_the_command(void **state)
     cluster_free(cluster);
 }
 
-static void a_command_without_a_place_for_a_stamp_is_left_out_of_its_entry(void **state)
+static void unstampable_command_is_left_out_of_its_entry(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -171,7 +171,7 @@ static void commands_that_queue_behind_two_entries_share_the_next(void **state)
     cluster_free(cluster);
 }
 
-static void the_others_go_on_when_the_leader_dies_and_it_catches_up_later(void **state)
+static void crashed_leader_is_replaced_and_catches_up(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -189,11 +189,11 @@ static void the_others_go_on_when_the_leader_dies_and_it_catches_up_later(void *
     cluster_run(cluster, 2000);
     assert_int_equal(old->published_count, 2);
     assert_string_equal(old->applied[1], "two");
-    assert_int_equal(old->fault, 0);
+    assert_int_equal(old->fatal_code, 0);
     cluster_free(cluster);
 }
 
-static void everybody_misses(struct cluster *cluster, uint64_t id)
+static void report_absent(struct cluster *cluster, uint64_t id)
 {
     for (size_t i = 0; i < cluster->count; i++) {
         struct server *server = &cluster->servers[i];
@@ -206,7 +206,7 @@ static void everybody_misses(struct cluster *cluster, uint64_t id)
 
 /* The election timeout is at least 500 ms. The test repeats so that any of the three servers may be
  * the one that crashes. */
-static void a_leader_whose_process_is_gone_is_replaced_without_the_election_timeout(void **state)
+static void exited_leader_is_replaced_before_the_election_timeout(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -214,7 +214,7 @@ static void a_leader_whose_process_is_gone_is_replaced_without_the_election_time
         struct server *old = cluster_elect(cluster);
         cluster_run(cluster, 100);
         server_crash(old);
-        everybody_misses(cluster, old->id);
+        report_absent(cluster, old->id);
         cluster_run(cluster, 210);
         assert_non_null(cluster_leader(cluster));
         assert_ptr_not_equal(cluster_leader(cluster), old);
@@ -226,7 +226,7 @@ static void a_leader_whose_process_is_gone_is_replaced_without_the_election_time
 
 /* Rule 11: replacement takes at most twice 500 ms, because a follower rejects pre-votes until its
  * own timer fires, plus the time for the votes. */
-static void a_silent_leader_is_replaced_after_its_timeouts(void **state)
+static void unreachable_leader_is_replaced_after_the_timeout(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -246,7 +246,7 @@ static void a_silent_leader_is_replaced_after_its_timeouts(void **state)
 
 /* Rule 10: without pre-votes, the partitioned server's term would grow and force the leader to step
  * down. */
-static void a_server_that_was_cut_off_deposes_nobody(void **state)
+static void partitioned_server_does_not_depose_the_leader(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -286,14 +286,14 @@ static void servers_that_start_together_do_not_wait_for_the_election_timeout(voi
     cluster_free(cluster);
 }
 
-static void a_leader_that_is_taken_for_gone_by_mistake_goes_on(void **state)
+static void leader_survives_false_absence_reports(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
     const struct server *leader = cluster_elect(cluster);
     uint64_t term = leader->leading;
     for (int round = 0; round < 20; round++) {
-        everybody_misses(cluster, leader->id);
+        report_absent(cluster, leader->id);
         cluster_run(cluster, 70);
     }
     assert_int_equal(leader->leading, term);
@@ -319,7 +319,7 @@ static void an_isolated_leader_does_not_know_the_outcome(void **state)
     cluster_free(cluster);
 }
 
-static void everybody_has_applied_once(struct cluster *cluster, const char *text)
+static void assert_applied_once(struct cluster *cluster, const char *text)
 {
     for (size_t i = 0; i < cluster->count; i++) {
         const struct server *server = &cluster->servers[i];
@@ -328,7 +328,7 @@ static void everybody_has_applied_once(struct cluster *cluster, const char *text
     }
 }
 
-static void what_an_isolated_leader_had_appended_goes_to_the_next_one(void **state)
+static void isolated_leader_resubmits_to_the_next_leader(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -341,20 +341,20 @@ static void what_an_isolated_leader_had_appended_goes_to_the_next_one(void **sta
     old->cut = false;
     cluster_run(cluster, 200);
     assert_int_equal(op.code, 0);
-    everybody_has_applied_once(cluster, "local");
+    assert_applied_once(cluster, "local");
     cluster_free(cluster);
 }
 
 /* Crashes the leader and runs the cluster long enough to elect another. */
-static void replace(struct cluster *cluster, struct server *leader)
+static void replace_leader(struct cluster *cluster, struct server *leader)
 {
     server_crash(leader);
-    everybody_misses(cluster, leader->id);
+    report_absent(cluster, leader->id);
     cluster_run(cluster, 210);
 }
 
 /* One of the two followers becomes leader; the other forwards the proposal again. */
-static void what_never_reached_a_leader_that_died_is_written_by_the_next_one(void **state)
+static void undelivered_proposal_is_retried_on_the_next_leader(void **state)
 {
     (void)state;
     for (uint64_t which = 0; which < 2; which++) {
@@ -363,17 +363,17 @@ static void what_never_reached_a_leader_that_died_is_written_by_the_next_one(voi
         cluster_run(cluster, 100);
         struct tt_propose_op op;
         propose(&cluster->servers[(leader->id + which) % 3], &op, "x");
-        replace(cluster, leader);
+        replace_leader(cluster, leader);
         assert_int_equal(op.code, 0);
-        everybody_has_applied_once(cluster, "x");
+        assert_applied_once(cluster, "x");
         cluster_run(cluster, 11000); /* no duplicate arrives later */
-        everybody_has_applied_once(cluster, "x");
+        assert_applied_once(cluster, "x");
         cluster_free(cluster);
     }
 }
 
 /* Both followers have the entry, but neither has acknowledged it. */
-static void what_a_leader_that_died_had_sent_to_the_others_is_written_once(void **state)
+static void replicated_proposal_is_applied_once_after_failover(void **state)
 {
     (void)state;
     for (uint64_t which = 0; which < 2; which++) {
@@ -387,11 +387,11 @@ static void what_a_leader_that_died_had_sent_to_the_others_is_written_once(void 
         propose(follower, &op, "sent");
         cluster_run(cluster, 5);
         follower->log_held = other->log_held = false;
-        replace(cluster, leader);
+        replace_leader(cluster, leader);
         assert_int_equal(op.code, 0);
         assert_int_equal(op.revision_first, 1);
         cluster_run(cluster, 11000);
-        everybody_has_applied_once(cluster, "sent");
+        assert_applied_once(cluster, "sent");
         cluster_free(cluster);
     }
 }
@@ -428,7 +428,7 @@ static void deliver_forward(struct server *to, uint64_t from, uint64_t term, con
     tt_node_turn(to->node);
 }
 
-static void a_leader_appends_only_what_was_meant_for_its_term(void **state)
+static void leader_appends_only_proposals_for_its_term(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -440,7 +440,7 @@ static void a_leader_appends_only_what_was_meant_for_its_term(void **state)
     assert_int_equal(leader->applied_count, 0);
     deliver_forward(leader, from, leader->leading, "right");
     cluster_run(cluster, 100);
-    everybody_has_applied_once(cluster, "right");
+    assert_applied_once(cluster, "right");
     cluster_free(cluster);
 }
 
@@ -454,7 +454,7 @@ static void propose_in(struct server *server, uint64_t term, struct tt_propose_o
     tt_node_turn(server->node);
 }
 
-static void a_plan_is_written_in_its_own_term_or_not_at_all(void **state)
+static void term_bound_proposal_commits_only_in_its_term(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -477,11 +477,11 @@ static void a_plan_is_written_in_its_own_term_or_not_at_all(void **state)
     propose_in(old, leader->leading, &op, "by a follower");
     cluster_run(cluster, 200);
     assert_int_equal(op.code, TT_ENOTLEADER);
-    everybody_has_applied_once(cluster, "plan");
+    assert_applied_once(cluster, "plan");
     cluster_free(cluster);
 }
 
-static void a_follower_that_lags_behind_memory_is_fed_from_the_log(void **state)
+static void lagging_follower_catches_up_from_the_disk_log(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -500,7 +500,7 @@ static void a_follower_that_lags_behind_memory_is_fed_from_the_log(void **state)
     cluster_run(cluster, 5000);
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(cluster->servers[i].published_count, 300);
-        assert_int_equal(cluster->servers[i].fault, 0);
+        assert_int_equal(cluster->servers[i].fatal_code, 0);
     }
     cluster_free(cluster);
 }
@@ -523,7 +523,7 @@ static void a_frame_of_another_cluster_is_dropped(void **state)
     cluster_free(cluster);
 }
 
-static void nothing_leaves_before_the_vote_is_durable(void **state)
+static void nothing_is_sent_before_the_vote_is_durable(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -544,7 +544,7 @@ static void nothing_leaves_before_the_vote_is_durable(void **state)
 
 /* Rule 7: a server with a snapshot and an empty log must start its log at the snapshot, or it never
  * stands for election. */
-static void an_empty_log_goes_on_behind_its_snapshot(void **state)
+static void empty_log_continues_after_its_snapshot(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -566,7 +566,7 @@ static void an_empty_log_goes_on_behind_its_snapshot(void **state)
     assert_int_equal(op.code, 0);
     for (size_t i = 0; i < 3; i++) {
         const struct server *server = &cluster->servers[i];
-        assert_int_equal(server->fault, 0);
+        assert_int_equal(server->fatal_code, 0);
         assert_int_equal(server->published_count, 1);
         assert_int_equal(server->entries[0].index, base + 1);
     }
@@ -620,7 +620,7 @@ static void a_log_that_contradicts_its_snapshot_is_dropped(void **state)
     server->cut = true;
     server_start(server);
     cluster_run(cluster, 10);
-    assert_int_equal(server->fault, 0);
+    assert_int_equal(server->fatal_code, 0);
     assert_int_equal(server->entry_count, 0);
     assert_int_equal(server->entry_base, last);
     cluster_free(cluster);
@@ -641,7 +641,7 @@ static void a_sole_voter_takes_a_new_term_at_each_start(void **state)
     cluster_free(cluster);
 }
 
-static void growth_is_refused_below_the_first_mark_and_all_below_the_second(void **state)
+static void low_disk_space_rejects_growth_then_all_writes(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(1, 1);
@@ -673,7 +673,7 @@ static void deliver_hash(struct server *to, uint64_t from, uint64_t index, uint6
 
 /* The third member's hash arrives first, then the leader's, both before the follower learns of the
  * commit. No hash arrives after the follower computes its own. */
-static void a_member_that_is_late_and_differs_from_the_majority_stops(void **state)
+static void lagging_member_with_a_divergent_hash_stops(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -687,8 +687,8 @@ static void a_member_that_is_late_and_differs_from_the_majority_stops(void **sta
     third->cut = true;
     late->skew = 1;
     cluster_run(cluster, 61000);
-    assert_int_equal(late->fault, TT_ECORRUPT);
-    assert_int_equal(leader->fault, 0);
+    assert_int_equal(late->fatal_code, TT_ECORRUPT);
+    assert_int_equal(leader->fatal_code, 0);
     cluster_free(cluster);
 }
 
@@ -696,33 +696,33 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(three_servers_elect_one_leader_and_commit),
-        cmocka_unit_test(a_follower_forwards_and_answers_after_it_has_applied),
+        cmocka_unit_test(follower_forwards_and_responds_after_applying),
         cmocka_unit_test(commands_that_queue_behind_two_entries_share_the_next),
-        cmocka_unit_test(what_a_follower_forwards_in_one_turn_shares_frames),
+        cmocka_unit_test(commands_forwarded_in_one_turn_share_frames),
         cmocka_unit_test(large_commands_are_forwarded_in_frames_of_about_a_mebibyte),
-        cmocka_unit_test(a_stamp_goes_into_the_entry_and_not_into_the_command),
-        cmocka_unit_test(a_command_without_a_place_for_a_stamp_is_left_out_of_its_entry),
-        cmocka_unit_test(the_others_go_on_when_the_leader_dies_and_it_catches_up_later),
-        cmocka_unit_test(a_leader_whose_process_is_gone_is_replaced_without_the_election_timeout),
-        cmocka_unit_test(a_silent_leader_is_replaced_after_its_timeouts),
-        cmocka_unit_test(a_server_that_was_cut_off_deposes_nobody),
+        cmocka_unit_test(stamping_modifies_the_entry_not_the_command),
+        cmocka_unit_test(unstampable_command_is_left_out_of_its_entry),
+        cmocka_unit_test(crashed_leader_is_replaced_and_catches_up),
+        cmocka_unit_test(exited_leader_is_replaced_before_the_election_timeout),
+        cmocka_unit_test(unreachable_leader_is_replaced_after_the_timeout),
+        cmocka_unit_test(partitioned_server_does_not_depose_the_leader),
         cmocka_unit_test(servers_that_start_together_do_not_wait_for_the_election_timeout),
-        cmocka_unit_test(a_leader_that_is_taken_for_gone_by_mistake_goes_on),
+        cmocka_unit_test(leader_survives_false_absence_reports),
         cmocka_unit_test(an_isolated_leader_does_not_know_the_outcome),
-        cmocka_unit_test(what_an_isolated_leader_had_appended_goes_to_the_next_one),
-        cmocka_unit_test(what_never_reached_a_leader_that_died_is_written_by_the_next_one),
-        cmocka_unit_test(what_a_leader_that_died_had_sent_to_the_others_is_written_once),
-        cmocka_unit_test(a_leader_appends_only_what_was_meant_for_its_term),
-        cmocka_unit_test(a_plan_is_written_in_its_own_term_or_not_at_all),
-        cmocka_unit_test(a_follower_that_lags_behind_memory_is_fed_from_the_log),
+        cmocka_unit_test(isolated_leader_resubmits_to_the_next_leader),
+        cmocka_unit_test(undelivered_proposal_is_retried_on_the_next_leader),
+        cmocka_unit_test(replicated_proposal_is_applied_once_after_failover),
+        cmocka_unit_test(leader_appends_only_proposals_for_its_term),
+        cmocka_unit_test(term_bound_proposal_commits_only_in_its_term),
+        cmocka_unit_test(lagging_follower_catches_up_from_the_disk_log),
         cmocka_unit_test(a_frame_of_another_cluster_is_dropped),
-        cmocka_unit_test(nothing_leaves_before_the_vote_is_durable),
-        cmocka_unit_test(an_empty_log_goes_on_behind_its_snapshot),
+        cmocka_unit_test(nothing_is_sent_before_the_vote_is_durable),
+        cmocka_unit_test(empty_log_continues_after_its_snapshot),
         cmocka_unit_test(a_snapshot_is_sent_in_one_stream),
         cmocka_unit_test(a_log_that_contradicts_its_snapshot_is_dropped),
         cmocka_unit_test(a_sole_voter_takes_a_new_term_at_each_start),
-        cmocka_unit_test(a_member_that_is_late_and_differs_from_the_majority_stops),
-        cmocka_unit_test(growth_is_refused_below_the_first_mark_and_all_below_the_second),
+        cmocka_unit_test(lagging_member_with_a_divergent_hash_stops),
+        cmocka_unit_test(low_disk_space_rejects_growth_then_all_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

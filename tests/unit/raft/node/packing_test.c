@@ -30,7 +30,7 @@ static void pack_all(struct tt_buf *payload)
     }
 }
 
-static void commands_come_back_in_order_with_their_origin(void **state)
+static void commands_round_trip_in_order_with_their_origin(void **state)
 {
     (void)state;
     struct tt_buf payload;
@@ -49,7 +49,7 @@ static void commands_come_back_in_order_with_their_origin(void **state)
 
 /* A truncated payload yields whole commands and then TT_ECORRUPT, unless it ends between two
  * commands. */
-static void a_payload_that_is_cut_is_corrupt(void **state)
+static void truncated_payload_is_corrupt(void **state)
 {
     (void)state;
     struct tt_buf payload;
@@ -80,8 +80,8 @@ static void an_empty_command_is_corrupt(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(commands_come_back_in_order_with_their_origin),
-        cmocka_unit_test(a_payload_that_is_cut_is_corrupt),
+        cmocka_unit_test(commands_round_trip_in_order_with_their_origin),
+        cmocka_unit_test(truncated_payload_is_corrupt),
         cmocka_unit_test(an_empty_command_is_corrupt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,25 +14,25 @@ static int write_code(struct server *server, const char *text)
     return write.code;
 }
 
-static void a_leader_without_room_names_one_who_has_it(void **state)
+static void leader_low_on_space_picks_a_successor_with_space(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
     struct server *leader = cluster_elect(cluster);
-    struct server *poor = &cluster->servers[leader->id % 3];
-    struct server *rich = &cluster->servers[poor->id % 3];
-    tt_node_disk_free(poor->node, 100 * MIB);
+    struct server *low_space = &cluster->servers[leader->id % 3];
+    struct server *healthy = &cluster->servers[low_space->id % 3];
+    tt_node_disk_free(low_space->node, 100 * MIB);
     assert_int_equal(write_code(leader, "one"), 0);
     assert_int_equal(tt_node_successor(leader->node), 0);
     tt_node_disk_free(leader->node, 200 * MIB);
-    assert_int_equal(tt_node_successor(leader->node), rich->id);
-    rich->cut = true;
+    assert_int_equal(tt_node_successor(leader->node), healthy->id);
+    healthy->cut = true;
     cluster_run(cluster, 2000);
     assert_int_equal(tt_node_successor(leader->node), 0);
     cluster_free(cluster);
 }
 
-static void a_follower_without_room_follows_on_and_is_fed_later(void **state)
+static void full_follower_keeps_following_and_catches_up(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -53,7 +53,7 @@ static void a_follower_without_room_follows_on_and_is_fed_later(void **state)
     tt_node_disk_free(full->node, GIB);
     cluster_run(cluster, 2000);
     assert_int_equal(full->applied_count, 21);
-    assert_int_equal(full->fault, 0);
+    assert_int_equal(full->fatal_code, 0);
     cluster_free(cluster);
 }
 
@@ -76,13 +76,13 @@ static struct server *cluster_behind(struct cluster *cluster, uint64_t file_size
 }
 
 /* Delivers the leader's next 1 MiB chunk to `late` and stages it. */
-static void piece_arrives(struct server *leader, struct server *late)
+static void deliver_chunk(struct server *leader, struct server *late)
 {
     static const uint8_t bytes[MIB];
     uint64_t index = leader->disk.snapshot.index;
     uint64_t offset = leader->snapshot_read_offset;
     size_t stages = late->snapshot_stages;
-    tt_node_snapshot_piece(leader->node, late->id, index, offset,
+    tt_node_snapshot_chunk(leader->node, late->id, index, offset,
                            tt_bytes_new(bytes, sizeof bytes));
     tt_node_turn(leader->node);
     cluster_run(leader->cluster, 50);
@@ -92,7 +92,7 @@ static void piece_arrives(struct server *leader, struct server *late)
     cluster_run(leader->cluster, 50);
 }
 
-static void a_snapshot_is_received_only_while_there_is_room_for_all_of_it(void **state)
+static void snapshot_is_received_only_while_all_of_it_fits(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new(3, 3);
@@ -105,21 +105,21 @@ static void a_snapshot_is_received_only_while_there_is_room_for_all_of_it(void *
     cluster_run(cluster, 5000);
     assert_int_equal(leader->snapshot_reads, 1);
     tt_node_disk_free(late->node, 163 * MIB); /* the missing 1 MiB is the staged chunk */
-    piece_arrives(leader, late);
+    deliver_chunk(leader, late);
     assert_int_equal(leader->snapshot_reads, 2);
     tt_node_disk_free(late->node, 161 * MIB); /* 2 MiB are staged; another 1 MiB is missing */
-    piece_arrives(leader, late);
+    deliver_chunk(leader, late);
     cluster_run(cluster, 20000);
     assert_int_equal(leader->snapshot_reads, 2);
     tt_node_disk_free(late->node, GIB);
     cluster_run(cluster, 5000);
     assert_int_equal(leader->snapshot_reads, 3);
     assert_int_equal(leader->snapshot_read_offset, 2 * MIB); /* resumes at that offset */
-    assert_int_equal(late->fault, 0);
+    assert_int_equal(late->fatal_code, 0);
     cluster_free(cluster);
 }
 
-static int run_at_once(void *ctx, struct tt_work *work, bool slow)
+static int run_inline(void *ctx, struct tt_work *work, bool slow)
 {
     (void)ctx, (void)slow;
     work->work(work);
@@ -127,7 +127,7 @@ static int run_at_once(void *ctx, struct tt_work *work, bool slow)
     return TT_OK;
 }
 
-static void nobody_waits(void *ctx)
+static void ignore_idle(void *ctx)
 {
     (void)ctx;
 }
@@ -145,7 +145,7 @@ static size_t files_in(const struct tt_disk *disk, const char *dir)
     return count;
 }
 
-static void a_snapshot_that_is_given_up_leaves_its_room(void **state)
+static void aborted_snapshot_frees_its_space(void **state)
 {
     (void)state;
     static const uint8_t bytes[600];
@@ -155,7 +155,7 @@ static void a_snapshot_that_is_given_up_leaves_its_room(void **state)
     const struct tt_node_snapshot meta = {.index = 7, .term = 1, .file_size = 1000};
     /* A stopping core does not report staging results to a node. */
     core->stopping = true;
-    core->env = (struct replica_env){.disk = disk, .run = run_at_once, .idle = nobody_waits};
+    core->env = (struct replica_env){.disk = disk, .run = run_inline, .idle = ignore_idle};
     tt_list_init(&core->jobs);
     assert_int_equal(tt_datadir_open(disk, "data", false, &core->datadir, NULL), 0);
     const char *dir = tt_datadir_snapshot_dir(core->datadir);
@@ -173,10 +173,10 @@ static void a_snapshot_that_is_given_up_leaves_its_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_leader_without_room_names_one_who_has_it),
-        cmocka_unit_test(a_follower_without_room_follows_on_and_is_fed_later),
-        cmocka_unit_test(a_snapshot_is_received_only_while_there_is_room_for_all_of_it),
-        cmocka_unit_test(a_snapshot_that_is_given_up_leaves_its_room),
+        cmocka_unit_test(leader_low_on_space_picks_a_successor_with_space),
+        cmocka_unit_test(full_follower_keeps_following_and_catches_up),
+        cmocka_unit_test(snapshot_is_received_only_while_all_of_it_fits),
+        cmocka_unit_test(aborted_snapshot_frees_its_space),
     };
     return cmocka_run_group_tests_name("raft/space", tests, NULL, NULL);
 }

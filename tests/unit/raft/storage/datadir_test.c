@@ -37,7 +37,7 @@ static void expect_complete(const struct tt_disk *disk, const struct tt_datadir 
     tt_wal_free(wal);
 }
 
-static void a_crash_in_bootstrap_leaves_a_whole_member_or_none(void **state)
+static void bootstrap_is_atomic_across_crashes(void **state)
 {
     (void)state;
     size_t none = 0;
@@ -75,7 +75,7 @@ static void a_crash_in_bootstrap_leaves_a_whole_member_or_none(void **state)
     assert_true(whole > 0);
 }
 
-static void a_second_opener_is_refused(void **state)
+static void second_open_is_rejected(void **state)
 {
     (void)state;
     char dir[256];
@@ -109,7 +109,7 @@ static void a_second_opener_is_refused(void **state)
     assert_int_equal(tt_dir_remove_tree(dir, NULL), 0);
 }
 
-static void a_damaged_identity_is_refused(void **state)
+static void damaged_identity_is_rejected(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = tt_disk_memory_new();
@@ -142,9 +142,9 @@ static void a_damaged_identity_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_crash_in_bootstrap_leaves_a_whole_member_or_none),
-        cmocka_unit_test(a_second_opener_is_refused),
-        cmocka_unit_test(a_damaged_identity_is_refused),
+        cmocka_unit_test(bootstrap_is_atomic_across_crashes),
+        cmocka_unit_test(second_open_is_rejected),
+        cmocka_unit_test(damaged_identity_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,7 @@ struct fixture {
     struct tt_disk_file *file;
 };
 
-static int make(void **state)
+static int setup(void **state)
 {
     struct fixture *fixture = TT_NEW(struct fixture);
     const char *base = getenv("TMPDIR");
@@ -42,7 +42,7 @@ static int make(void **state)
     return 0;
 }
 
-static int unmake(void **state)
+static int teardown(void **state)
 {
     struct fixture *fixture = *state;
     tt_disk_close(fixture->file);
@@ -55,7 +55,7 @@ static int unmake(void **state)
 
 /* Writes random aligned and unaligned ranges from an aligned buffer, and compares the file with an
  * in-memory model. */
-static void direct_and_other_writes_read_back_alike(void **state)
+static void direct_and_buffered_writes_are_consistent(void **state)
 {
     struct fixture *fixture = *state;
     struct tt_rng rng;
@@ -137,8 +137,8 @@ static void a_direct_write_leaves_no_page_in_memory(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(direct_and_other_writes_read_back_alike, make, unmake),
-        cmocka_unit_test_setup_teardown(a_direct_write_leaves_no_page_in_memory, make, unmake),
+        cmocka_unit_test_setup_teardown(direct_and_buffered_writes_are_consistent, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_direct_write_leaves_no_page_in_memory, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

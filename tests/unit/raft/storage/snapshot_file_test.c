@@ -80,7 +80,7 @@ static int snapshot_check(const struct tt_disk *disk, uint64_t index, size_t siz
     return r;
 }
 
-static void what_was_written_is_read_back(void **state)
+static void snapshot_round_trips(void **state)
 {
     (void)state;
     static const size_t sizes[] = {0, 1, TT_SNAPSHOT_CHUNK_SIZE, TT_SNAPSHOT_CHUNK_SIZE + 1,
@@ -95,7 +95,7 @@ static void what_was_written_is_read_back(void **state)
     tt_disk_memory_free(memory);
 }
 
-static void a_copy_sent_in_pieces_is_the_same_file(void **state)
+static void chunked_transfer_yields_the_same_file(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = disk_new();
@@ -111,13 +111,13 @@ static void a_copy_sent_in_pieces_is_the_same_file(void **state)
     assert_int_equal(
         tt_snapshot_file_receive(tt_disk_memory_disk(peer), DIR, &handle, &receiver, NULL), 0);
     while (tt_snapshot_file_receiver_offset(receiver) < handle.size) {
-        struct tt_buf piece;
-        tt_buf_init(&piece, 1 << 20);
-        assert_int_equal(tt_snapshot_file_piece(file, tt_snapshot_file_receiver_offset(receiver),
-                                                50021, &piece, NULL),
+        struct tt_buf chunk;
+        tt_buf_init(&chunk, 1 << 20);
+        assert_int_equal(tt_snapshot_file_read_raw(file, tt_snapshot_file_receiver_offset(receiver),
+                                                50021, &chunk, NULL),
                          0);
-        assert_int_equal(tt_snapshot_file_receiver_append(receiver, tt_buf_view(&piece), NULL), 0);
-        tt_buf_fini(&piece);
+        assert_int_equal(tt_snapshot_file_receiver_append(receiver, tt_buf_view(&chunk), NULL), 0);
+        tt_buf_fini(&chunk);
     }
     assert_int_equal(tt_snapshot_file_receiver_append(receiver, TT_STR("x"), NULL), TT_EPROTO);
     assert_int_equal(tt_snapshot_file_receiver_commit(receiver, NULL), 0);
@@ -128,7 +128,7 @@ static void a_copy_sent_in_pieces_is_the_same_file(void **state)
     tt_disk_memory_free(peer);
 }
 
-static void a_changed_piece_is_refused_and_leaves_nothing(void **state)
+static void corrupt_chunk_is_rejected_and_leaves_no_file(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = disk_new();
@@ -179,7 +179,7 @@ static void damage_anywhere_is_found(void **state)
     tt_disk_memory_free(memory);
 }
 
-static void a_crash_while_writing_leaves_the_old_snapshot_and_no_half_one(void **state)
+static void crash_while_writing_leaves_no_partial_snapshot(void **state)
 {
     (void)state;
     for (uint64_t nth = 1;; nth++) {
@@ -206,7 +206,7 @@ static void a_crash_while_writing_leaves_the_old_snapshot_and_no_half_one(void *
         /* The log records only the first snapshot, so the second and any partial file are
          * deleted. */
         const struct tt_snapshot_name recorded = {.index = 1, .term = 3};
-        assert_int_equal(tt_snapshot_file_settle(disk, DIR, &recorded, NULL), 0);
+        assert_int_equal(tt_snapshot_file_clean(disk, DIR, &recorded, NULL), 0);
         assert_null(tt_disk_memory_path(memory, 1));
         assert_int_equal(snapshot_check(disk, 1, 3000), 0);
         tt_disk_memory_free(memory);
@@ -273,7 +273,7 @@ static int shrinking_open(void *ctx, const char *path, enum tt_disk_open how,
     return r;
 }
 
-static void a_large_file_is_given_back_in_pieces_under_a_name_that_nobody_reads(void **state)
+static void large_file_is_renamed_and_truncated_in_steps(void **state)
 {
     (void)state;
     enum { SIZE = 40 << 20 };
@@ -298,7 +298,7 @@ static void a_large_file_is_given_back_in_pieces_under_a_name_that_nobody_reads(
     tt_disk_memory_free(memory);
 }
 
-static void what_a_crash_left_of_a_removal_goes_at_the_start(void **state)
+static void interrupted_removal_is_finished_at_startup(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = disk_new();
@@ -310,7 +310,7 @@ static void what_a_crash_left_of_a_removal_goes_at_the_start(void **state)
                                     DIR "/snapshot-0000000000000001-0000000000000003.old", NULL),
                      0);
     const struct tt_snapshot_name recorded = {.index = 2, .term = 3};
-    assert_int_equal(tt_snapshot_file_settle(disk, DIR, &recorded, NULL), 0);
+    assert_int_equal(tt_snapshot_file_clean(disk, DIR, &recorded, NULL), 0);
     assert_null(tt_disk_memory_path(memory, 1));
     assert_int_equal(snapshot_check(disk, 2, 100), 0);
     tt_disk_memory_free(memory);
@@ -336,14 +336,14 @@ static void a_handle_survives_its_encoding(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_written_is_read_back),
-        cmocka_unit_test(a_copy_sent_in_pieces_is_the_same_file),
-        cmocka_unit_test(a_changed_piece_is_refused_and_leaves_nothing),
+        cmocka_unit_test(snapshot_round_trips),
+        cmocka_unit_test(chunked_transfer_yields_the_same_file),
+        cmocka_unit_test(corrupt_chunk_is_rejected_and_leaves_no_file),
         cmocka_unit_test(damage_anywhere_is_found),
-        cmocka_unit_test(a_crash_while_writing_leaves_the_old_snapshot_and_no_half_one),
+        cmocka_unit_test(crash_while_writing_leaves_no_partial_snapshot),
         cmocka_unit_test(retention_keeps_the_newest_and_the_pinned),
-        cmocka_unit_test(a_large_file_is_given_back_in_pieces_under_a_name_that_nobody_reads),
-        cmocka_unit_test(what_a_crash_left_of_a_removal_goes_at_the_start),
+        cmocka_unit_test(large_file_is_renamed_and_truncated_in_steps),
+        cmocka_unit_test(interrupted_removal_is_finished_at_startup),
         cmocka_unit_test(a_handle_survives_its_encoding),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

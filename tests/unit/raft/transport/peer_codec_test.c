@@ -30,7 +30,7 @@ static struct tt_bytes *frame_of(uint64_t cluster, Tt__Peer__Message *message, c
 }
 
 /* Encodes and decodes a message, and returns the result of decoding. */
-static int through_with(Tt__Peer__Message *message, const char *attachment)
+static int round_trip_with(Tt__Peer__Message *message, const char *attachment)
 {
     struct tt_bytes *frame = frame_of(CLUSTER, message, attachment);
     Tt__Peer__Message *again = NULL;
@@ -41,12 +41,12 @@ static int through_with(Tt__Peer__Message *message, const char *attachment)
     return r;
 }
 
-static int through(Tt__Peer__Message *message)
+static int round_trip(Tt__Peer__Message *message)
 {
-    return through_with(message, "");
+    return round_trip_with(message, "");
 }
 
-static int append_through(uint64_t term, uint32_t type, const char *data)
+static int round_trip_append(uint64_t term, uint32_t type, const char *data)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__AppendEntries append = TT__PEER__APPEND_ENTRIES__INIT;
@@ -62,19 +62,19 @@ static int append_through(uint64_t term, uint32_t type, const char *data)
     append.entries = entries;
     message.body_case = TT__PEER__MESSAGE__BODY_APPEND_ENTRIES;
     message.append_entries = &append;
-    return through_with(&message, data);
+    return round_trip_with(&message, data);
 }
 
-static void entries_need_a_fitting_term_and_a_known_type(void **state)
+static void entries_need_a_valid_term_and_a_known_type(void **state)
 {
     (void)state;
-    assert_int_equal(append_through(2, RAFT_COMMAND, "payload"), 0);
-    assert_int_equal(append_through(3, RAFT_BARRIER, ""), 0);
-    assert_int_equal(append_through(1, RAFT_COMMAND, "older than the one before"), TT_EPROTO);
-    assert_int_equal(append_through(4, RAFT_COMMAND, "newer than the leader"), TT_EPROTO);
-    assert_int_equal(append_through(0, RAFT_COMMAND, "none"), TT_EPROTO);
-    assert_int_equal(append_through(3, 9, "unknown"), TT_EPROTO);
-    assert_int_equal(append_through(3, RAFT_CHANGE, "no configuration"), TT_EPROTO);
+    assert_int_equal(round_trip_append(2, RAFT_COMMAND, "payload"), 0);
+    assert_int_equal(round_trip_append(3, RAFT_BARRIER, ""), 0);
+    assert_int_equal(round_trip_append(1, RAFT_COMMAND, "older than the one before"), TT_EPROTO);
+    assert_int_equal(round_trip_append(4, RAFT_COMMAND, "newer than the leader"), TT_EPROTO);
+    assert_int_equal(round_trip_append(0, RAFT_COMMAND, "none"), TT_EPROTO);
+    assert_int_equal(round_trip_append(3, 9, "unknown"), TT_EPROTO);
+    assert_int_equal(round_trip_append(3, RAFT_CHANGE, "no configuration"), TT_EPROTO);
 }
 
 /* Returns an AppendEntries frame with entries of the given sizes, followed by `attachment`. */
@@ -99,7 +99,7 @@ static struct tt_bytes *entries_frame(const uint32_t *sizes, size_t count, const
     return frame_of(CLUSTER, &message, attachment);
 }
 
-static int entries_through(const uint32_t *sizes, size_t count, const char *attachment)
+static int round_trip_entries(const uint32_t *sizes, size_t count, const char *attachment)
 {
     struct tt_bytes *frame = entries_frame(sizes, count, attachment);
     Tt__Peer__Message *message = NULL;
@@ -114,34 +114,34 @@ static void sizes_have_to_add_up_to_the_attachment(void **state)
     (void)state;
     const uint32_t sizes[] = {3, 0, 4};
     const uint32_t overflow[] = {UINT32_MAX, UINT32_MAX, 9};
-    assert_int_equal(entries_through(sizes, 3, "1234567"), 0);
-    assert_int_equal(entries_through(sizes, 3, "123456"), TT_EPROTO);
-    assert_int_equal(entries_through(sizes, 3, "12345678"), TT_EPROTO);
-    assert_int_equal(entries_through(sizes, 3, ""), TT_EPROTO);
-    assert_int_equal(entries_through(sizes, 0, "1"), TT_EPROTO);
-    assert_int_equal(entries_through(overflow, 3, "1234567"), TT_EPROTO);
+    assert_int_equal(round_trip_entries(sizes, 3, "1234567"), 0);
+    assert_int_equal(round_trip_entries(sizes, 3, "123456"), TT_EPROTO);
+    assert_int_equal(round_trip_entries(sizes, 3, "12345678"), TT_EPROTO);
+    assert_int_equal(round_trip_entries(sizes, 3, ""), TT_EPROTO);
+    assert_int_equal(round_trip_entries(sizes, 0, "1"), TT_EPROTO);
+    assert_int_equal(round_trip_entries(overflow, 3, "1234567"), TT_EPROTO);
 }
 
 static void an_attachment_may_be_empty(void **state)
 {
     (void)state;
     const uint32_t sizes[] = {0, 0};
-    assert_int_equal(entries_through(sizes, 2, ""), 0);
-    assert_int_equal(entries_through(sizes, 0, ""), 0);
+    assert_int_equal(round_trip_entries(sizes, 2, ""), 0);
+    assert_int_equal(round_trip_entries(sizes, 0, ""), 0);
 }
 
 static void messages_without_sizes_have_no_attachment(void **state)
 {
     (void)state;
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
-    Tt__Peer__ReadIndex question = TT__PEER__READ_INDEX__INIT;
+    Tt__Peer__ReadIndex request = TT__PEER__READ_INDEX__INIT;
     message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
-    message.read_index = &question;
-    assert_int_equal(through_with(&message, ""), 0);
-    assert_int_equal(through_with(&message, "x"), TT_EPROTO);
+    message.read_index = &request;
+    assert_int_equal(round_trip_with(&message, ""), 0);
+    assert_int_equal(round_trip_with(&message, "x"), TT_EPROTO);
 }
 
-static void pieces_outlive_their_frame(void **state)
+static void chunks_outlive_their_frame(void **state)
 {
     (void)state;
     const uint32_t sizes[] = {2, 500, 3};
@@ -154,9 +154,9 @@ static void pieces_outlive_their_frame(void **state)
     Tt__Peer__Message *message = NULL;
     struct peer_attachment attachment;
     assert_int_equal(peer_decode(CLUSTER, frame, &message, &attachment, NULL), 0);
-    struct tt_bytes *small = peer_piece_keep(&attachment, 2);
-    struct tt_bytes *large = peer_piece_keep(&attachment, 500);
-    struct tt_bytes *last = peer_piece_take(&attachment, 3);
+    struct tt_bytes *small = peer_payload_keep(&attachment, 2);
+    struct tt_bytes *large = peer_payload_keep(&attachment, 500);
+    struct tt_bytes *last = peer_payload_take(&attachment, 3);
     assert_ptr_equal(large->ptr, end - 503); /* no copy */
     assert_ptr_equal(last->ptr, end - 3);
     assert_true(small->ptr < frame->ptr || small->ptr >= end); /* copied, so it does not pin the frame */
@@ -170,7 +170,7 @@ static void pieces_outlive_their_frame(void **state)
     tt_bytes_unref(last);
 }
 
-static int forward_through(const uint32_t *sizes, size_t size_count, size_t timeout_count,
+static int round_trip_forward(const uint32_t *sizes, size_t size_count, size_t timeout_count,
                            const char *commands)
 {
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -184,7 +184,7 @@ static int forward_through(const uint32_t *sizes, size_t size_count, size_t time
     forward.timeout_ms = timeouts;
     message.body_case = TT__PEER__MESSAGE__BODY_FORWARD;
     message.forward = &forward;
-    return through_with(&message, commands);
+    return round_trip_with(&message, commands);
 }
 
 static void a_forward_names_each_command_once(void **state)
@@ -192,15 +192,15 @@ static void a_forward_names_each_command_once(void **state)
     (void)state;
     const uint32_t sizes[] = {1, 2, 3};
     const uint32_t with_none[] = {3, 0, 3};
-    assert_int_equal(forward_through(sizes, 3, 3, "abbccc"), 0);
-    assert_int_equal(forward_through(sizes, 3, 2, "abbccc"), TT_EPROTO);
-    assert_int_equal(forward_through(sizes, 2, 3, "abb"), TT_EPROTO);
-    assert_int_equal(forward_through(sizes, 0, 0, ""), TT_EPROTO);
-    assert_int_equal(forward_through(with_none, 3, 3, "abbccc"), TT_EPROTO);
-    assert_int_equal(forward_through(sizes, 3, 3, "abbcc"), TT_EPROTO);
+    assert_int_equal(round_trip_forward(sizes, 3, 3, "abbccc"), 0);
+    assert_int_equal(round_trip_forward(sizes, 3, 2, "abbccc"), TT_EPROTO);
+    assert_int_equal(round_trip_forward(sizes, 2, 3, "abb"), TT_EPROTO);
+    assert_int_equal(round_trip_forward(sizes, 0, 0, ""), TT_EPROTO);
+    assert_int_equal(round_trip_forward(with_none, 3, 3, "abbccc"), TT_EPROTO);
+    assert_int_equal(round_trip_forward(sizes, 3, 3, "abbcc"), TT_EPROTO);
 }
 
-static void a_head_that_reaches_beyond_the_frame_is_refused(void **state)
+static void header_longer_than_the_frame_is_rejected(void **state)
 {
     (void)state;
     const uint32_t sizes[] = {1};
@@ -230,36 +230,36 @@ static void votes_need_a_term(void **state)
     Tt__Peer__RequestVote vote = TT__PEER__REQUEST_VOTE__INIT;
     message.body_case = TT__PEER__MESSAGE__BODY_REQUEST_VOTE;
     message.request_vote = &vote;
-    assert_int_equal(through(&message), TT_EPROTO);
+    assert_int_equal(round_trip(&message), TT_EPROTO);
     vote.term = 1;
-    assert_int_equal(through(&message), 0);
+    assert_int_equal(round_trip(&message), 0);
     vote.last_log_index = 4; /* an entry without a term */
-    assert_int_equal(through(&message), TT_EPROTO);
+    assert_int_equal(round_trip(&message), TT_EPROTO);
 }
 
-static void codes_of_answers_are_known_ones(void **state)
+static void reply_codes_must_be_known(void **state)
 {
     (void)state;
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
     Tt__Peer__ForwardReply reply = TT__PEER__FORWARD_REPLY__INIT;
     message.body_case = TT__PEER__MESSAGE__BODY_FORWARD_REPLY;
     message.forward_reply = &reply;
-    assert_int_equal(through(&message), 0);
+    assert_int_equal(round_trip(&message), 0);
     reply.code = TT_ECONFLICT;
-    assert_int_equal(through(&message), 0);
+    assert_int_equal(round_trip(&message), 0);
     reply.code = 5;
-    assert_int_equal(through(&message), TT_EPROTO);
+    assert_int_equal(round_trip(&message), TT_EPROTO);
     reply.code = -9999;
-    assert_int_equal(through(&message), TT_EPROTO);
+    assert_int_equal(round_trip(&message), TT_EPROTO);
 }
 
-static void a_frame_of_another_cluster_is_refused(void **state)
+static void frame_of_another_cluster_is_rejected(void **state)
 {
     (void)state;
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
-    Tt__Peer__ReadIndex question = TT__PEER__READ_INDEX__INIT;
+    Tt__Peer__ReadIndex request = TT__PEER__READ_INDEX__INIT;
     message.body_case = TT__PEER__MESSAGE__BODY_READ_INDEX;
-    message.read_index = &question;
+    message.read_index = &request;
     struct tt_bytes *frame = frame_of(CLUSTER + 1, &message, "");
     Tt__Peer__Message *again = NULL;
     assert_int_equal(decode(frame, &again), TT_EPROTO);
@@ -299,7 +299,7 @@ static void a_snapshot_survives_the_wire(void **state)
     tt_bytes_unref(config);
 }
 
-static void damaged_frames_are_refused_or_within_the_limits(void **state)
+static void damaged_frames_are_rejected_or_valid(void **state)
 {
     (void)state;
     Tt__Peer__Message message = TT__PEER__MESSAGE__INIT;
@@ -348,18 +348,18 @@ static void a_failed_allocation_drops_the_frame(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(entries_need_a_fitting_term_and_a_known_type),
+        cmocka_unit_test(entries_need_a_valid_term_and_a_known_type),
         cmocka_unit_test(sizes_have_to_add_up_to_the_attachment),
         cmocka_unit_test(an_attachment_may_be_empty),
         cmocka_unit_test(messages_without_sizes_have_no_attachment),
-        cmocka_unit_test(pieces_outlive_their_frame),
+        cmocka_unit_test(chunks_outlive_their_frame),
         cmocka_unit_test(a_forward_names_each_command_once),
-        cmocka_unit_test(a_head_that_reaches_beyond_the_frame_is_refused),
+        cmocka_unit_test(header_longer_than_the_frame_is_rejected),
         cmocka_unit_test(votes_need_a_term),
-        cmocka_unit_test(codes_of_answers_are_known_ones),
-        cmocka_unit_test(a_frame_of_another_cluster_is_refused),
+        cmocka_unit_test(reply_codes_must_be_known),
+        cmocka_unit_test(frame_of_another_cluster_is_rejected),
         cmocka_unit_test(a_snapshot_survives_the_wire),
-        cmocka_unit_test(damaged_frames_are_refused_or_within_the_limits),
+        cmocka_unit_test(damaged_frames_are_rejected_or_valid),
         cmocka_unit_test(a_failed_allocation_drops_the_frame),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

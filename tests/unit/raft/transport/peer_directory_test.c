@@ -38,118 +38,118 @@ static int world_down(void **state)
     return 0;
 }
 
-static struct tt_peer_book *book_of(const struct world *world, const char *cluster_id)
+static struct tt_peer_directory *open_directory(const struct world *world, const char *cluster_id)
 {
-    struct tt_peer_book *book = NULL;
-    assert_int_equal(tt_peer_book_open(world->disk, "m", cluster_id, &book, NULL), TT_OK);
-    return book;
+    struct tt_peer_directory *directory = NULL;
+    assert_int_equal(tt_peer_directory_open(world->disk, "m", cluster_id, &directory, NULL), TT_OK);
+    return directory;
 }
 
-static void the_first_directory_of_a_member_is_the_one(void **state)
+static void first_incarnation_of_a_member_is_permanent(void **state)
 {
-    struct tt_peer_book *book = book_of(*state, CLUSTER);
-    assert_int_equal(tt_peer_book_known(book, 3), 0);
-    assert_int_equal(tt_peer_book_meet(book, 3, 77, NULL), TT_OK);
-    assert_int_equal(tt_peer_book_meet(book, 3, 77, NULL), TT_OK);
-    assert_int_equal(tt_peer_book_meet(book, 3, 78, NULL), TT_ECONFLICT);
-    assert_int_equal(tt_peer_book_meet(book, 2, 78, NULL), TT_OK);
-    assert_int_equal(tt_peer_book_known(book, 3), 77);
-    tt_peer_book_free(book);
-    book = book_of(*state, CLUSTER);
-    assert_int_equal(tt_peer_book_known(book, 3), 77);
-    assert_int_equal(tt_peer_book_meet(book, 3, 78, NULL), TT_ECONFLICT);
-    tt_peer_book_free(book);
+    struct tt_peer_directory *directory = open_directory(*state, CLUSTER);
+    assert_int_equal(tt_peer_directory_get(directory, 3), 0);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 77, NULL), TT_OK);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 77, NULL), TT_OK);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 78, NULL), TT_ECONFLICT);
+    assert_int_equal(tt_peer_directory_register(directory, 2, 78, NULL), TT_OK);
+    assert_int_equal(tt_peer_directory_get(directory, 3), 77);
+    tt_peer_directory_free(directory);
+    directory = open_directory(*state, CLUSTER);
+    assert_int_equal(tt_peer_directory_get(directory, 3), 77);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 78, NULL), TT_ECONFLICT);
+    tt_peer_directory_free(directory);
 }
 
-static void a_peer_without_an_incarnation_is_refused(void **state)
+static void peer_without_an_incarnation_is_rejected(void **state)
 {
-    struct tt_peer_book *book = book_of(*state, CLUSTER);
-    assert_int_equal(tt_peer_book_meet(book, 3, 0, NULL), TT_EPROTO);
-    tt_peer_book_free(book);
+    struct tt_peer_directory *directory = open_directory(*state, CLUSTER);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 0, NULL), TT_EPROTO);
+    tt_peer_directory_free(directory);
 }
 
-static void a_recovered_cluster_begins_with_an_empty_book(void **state)
+static void recovered_cluster_starts_with_an_empty_directory(void **state)
 {
-    struct tt_peer_book *book = book_of(*state, CLUSTER);
-    assert_int_equal(tt_peer_book_meet(book, 3, 77, NULL), TT_OK);
-    tt_peer_book_free(book);
-    book = book_of(*state, OTHER);
-    assert_int_equal(tt_peer_book_known(book, 3), 0);
-    assert_int_equal(tt_peer_book_meet(book, 3, 78, NULL), TT_OK);
-    tt_peer_book_free(book);
+    struct tt_peer_directory *directory = open_directory(*state, CLUSTER);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 77, NULL), TT_OK);
+    tt_peer_directory_free(directory);
+    directory = open_directory(*state, OTHER);
+    assert_int_equal(tt_peer_directory_get(directory, 3), 0);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 78, NULL), TT_OK);
+    tt_peer_directory_free(directory);
 }
 
 /* An incarnation that could not be persisted is not recorded, and a recorded one survives a
  * crash. */
-static void nobody_is_met_before_it_is_durable(void **state)
+static void peer_is_recorded_only_once_durable(void **state)
 {
     struct world *world = *state;
     for (uint64_t nth = 1;; nth++) {
-        struct tt_peer_book *book = book_of(world, CLUSTER);
+        struct tt_peer_directory *directory = open_directory(world, CLUSTER);
         struct tt_rng rng;
         tt_rng_seed(&rng, nth);
         tt_disk_memory_fail_at(world->memory, nth, TT_ENOSPACE);
-        int r = tt_peer_book_meet(book, nth, 500 + nth, NULL);
-        assert_int_equal(tt_peer_book_known(book, nth), r == TT_OK ? 500 + nth : 0);
-        tt_peer_book_free(book);
+        int r = tt_peer_directory_register(directory, nth, 500 + nth, NULL);
+        assert_int_equal(tt_peer_directory_get(directory, nth), r == TT_OK ? 500 + nth : 0);
+        tt_peer_directory_free(directory);
         tt_disk_memory_crash(world->memory, &rng);
         if (r == TT_OK) {
-            book = book_of(world, CLUSTER);
-            assert_int_equal(tt_peer_book_known(book, nth), 500 + nth);
-            tt_peer_book_free(book);
+            directory = open_directory(world, CLUSTER);
+            assert_int_equal(tt_peer_directory_get(directory, nth), 500 + nth);
+            tt_peer_directory_free(directory);
             assert_true(nth > 2);
             return;
         }
     }
 }
 
-static void a_full_book_forgets_the_smallest_id(void **state)
+static void full_directory_evicts_the_smallest_id(void **state)
 {
-    struct tt_peer_book *book = book_of(*state, CLUSTER);
-    for (uint64_t id = 1; id <= TT_PEER_BOOK_ENTRIES_MAX + 1; id++) {
-        assert_int_equal(tt_peer_book_meet(book, id, 1000 + id, NULL), TT_OK);
+    struct tt_peer_directory *directory = open_directory(*state, CLUSTER);
+    for (uint64_t id = 1; id <= TT_PEER_DIRECTORY_ENTRIES_MAX + 1; id++) {
+        assert_int_equal(tt_peer_directory_register(directory, id, 1000 + id, NULL), TT_OK);
     }
-    assert_int_equal(tt_peer_book_known(book, 1), 0);
-    assert_int_equal(tt_peer_book_known(book, 2), 1002);
-    assert_int_equal(tt_peer_book_known(book, TT_PEER_BOOK_ENTRIES_MAX + 1),
-                     1001 + TT_PEER_BOOK_ENTRIES_MAX);
-    tt_peer_book_free(book);
+    assert_int_equal(tt_peer_directory_get(directory, 1), 0);
+    assert_int_equal(tt_peer_directory_get(directory, 2), 1002);
+    assert_int_equal(tt_peer_directory_get(directory, TT_PEER_DIRECTORY_ENTRIES_MAX + 1),
+                     1001 + TT_PEER_DIRECTORY_ENTRIES_MAX);
+    tt_peer_directory_free(directory);
 }
 
-static void a_damaged_book_is_corruption(void **state)
+static void damaged_directory_is_reported_as_corrupt(void **state)
 {
     struct world *world = *state;
-    struct tt_peer_book *book = book_of(world, CLUSTER);
-    assert_int_equal(tt_peer_book_meet(book, 3, 77, NULL), TT_OK);
-    tt_peer_book_free(book);
+    struct tt_peer_directory *directory = open_directory(world, CLUSTER);
+    assert_int_equal(tt_peer_directory_register(directory, 3, 77, NULL), TT_OK);
+    tt_peer_directory_free(directory);
     struct tt_buf bytes;
     assert_int_equal(tt_disk_load(world->disk, "m/peers", 4096, &bytes, NULL), TT_OK);
     for (size_t i = 0; i < bytes.len; i++) {
         bytes.ptr[i] ^= 1;
         assert_int_equal(tt_disk_replace(world->disk, "m", "peers", tt_buf_view(&bytes), NULL),
                          TT_OK);
-        book = NULL;
-        assert_int_equal(tt_peer_book_open(world->disk, "m", CLUSTER, &book, NULL), TT_ECORRUPT);
+        directory = NULL;
+        assert_int_equal(tt_peer_directory_open(world->disk, "m", CLUSTER, &directory, NULL), TT_ECORRUPT);
         bytes.ptr[i] ^= 1;
     }
     assert_int_equal(tt_disk_replace(world->disk, "m", "peers",
                                      tt_str_head(tt_buf_view(&bytes), bytes.len - 1), NULL),
                      TT_OK);
-    assert_int_equal(tt_peer_book_open(world->disk, "m", CLUSTER, &book, NULL), TT_ECORRUPT);
+    assert_int_equal(tt_peer_directory_open(world->disk, "m", CLUSTER, &directory, NULL), TT_ECORRUPT);
     tt_buf_fini(&bytes);
 }
 
-#define BOOK_TEST(name) cmocka_unit_test_setup_teardown(name, world_up, world_down)
+#define DIRECTORY_TEST(name) cmocka_unit_test_setup_teardown(name, world_up, world_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BOOK_TEST(the_first_directory_of_a_member_is_the_one),
-        BOOK_TEST(a_peer_without_an_incarnation_is_refused),
-        BOOK_TEST(a_recovered_cluster_begins_with_an_empty_book),
-        BOOK_TEST(nobody_is_met_before_it_is_durable),
-        BOOK_TEST(a_full_book_forgets_the_smallest_id),
-        BOOK_TEST(a_damaged_book_is_corruption),
+        DIRECTORY_TEST(first_incarnation_of_a_member_is_permanent),
+        DIRECTORY_TEST(peer_without_an_incarnation_is_rejected),
+        DIRECTORY_TEST(recovered_cluster_starts_with_an_empty_directory),
+        DIRECTORY_TEST(peer_is_recorded_only_once_durable),
+        DIRECTORY_TEST(full_directory_evicts_the_smallest_id),
+        DIRECTORY_TEST(damaged_directory_is_reported_as_corrupt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,7 +52,7 @@ static void frames_survive_any_split(void **state)
     tt_frame_reader_fini(&reader);
 }
 
-static void a_hello_of_another_version_is_refused(void **state)
+static void hello_of_another_version_is_rejected(void **state)
 {
     (void)state;
     struct tt_hello hello = {.from = 2, .to = 1, .cluster_id = "c"};
@@ -69,7 +69,7 @@ static void a_hello_of_another_version_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_hello_of_another_version_is_refused),
+        cmocka_unit_test(hello_of_another_version_is_rejected),
         cmocka_unit_test(frames_survive_any_split),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

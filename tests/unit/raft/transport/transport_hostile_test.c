@@ -37,39 +37,39 @@ static void an_oversized_frame_closes_the_connection(void **state)
 }
 
 /* The server has a valid certificate, but an id higher than any that was ever assigned. */
-static void a_server_that_is_no_member_is_refused_until_it_is_one(void **state)
+static void non_member_is_refused_until_it_is_added(void **state)
 {
     struct world *world = *state;
     node_up(world, 1);
     node_up(world, 2);
-    node_knows(world, 1, 1); /* only itself */
-    node_knows(world, 2, 2);
+    node_set_peers(world, 1, 1); /* only itself */
+    node_set_peers(world, 2, 2);
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
     send_text(world, 2, 1, 1);
     const uint64_t refused_count = world->nodes[1].stats.refused_count;
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > refused_count + 1); /* also rejected with a frame queued */
     assert_false(world->nodes[2].reachable[1]);
-    assert_int_equal(tt_peer_book_known(world->nodes[1].book, 2), 0); /* it is not recorded */
-    node_knows(world, 1, 2);
+    assert_int_equal(tt_peer_directory_get(world->nodes[1].directory, 2), 0); /* it is not recorded */
+    node_set_peers(world, 1, 2);
     WAIT_UNTIL(world, all_reachable(world, 2));
     assert_int_equal(world->nodes[1].text_count, 0);
     send_text(world, 2, 1, 2);
     WAIT_UNTIL(world, world->nodes[1].last_value == 2);
-    node_knows(world, 1, 1);
+    node_set_peers(world, 1, 1);
     WAIT_UNTIL(world, !world->nodes[1].reachable[2] && !world->nodes[2].reachable[1]);
 }
 
 /* A non-voter claims to know this member by another data directory. The claim is ignored, because
  * no acknowledged state depends on a non-voter. */
-static void the_word_of_a_spare_ends_nobody(void **state)
+static void non_voter_cannot_disown_a_member(void **state)
 {
     struct world *world = *state;
     struct end end;
     node_up(world, 1);
     world->nodes[2].port = 1;
-    struct tt_member spare = member_of(world, 2);
-    spare.role = TT_ROLE_SPARE;
-    tt_transport_set_peers(world->nodes[1].transport, &spare, 1);
+    struct tt_member non_voter = member_of(world, 2);
+    non_voter.role = TT_ROLE_SPARE;
+    tt_transport_set_peers(world->nodes[1].transport, &non_voter, 1);
     for (unsigned i = 0; i < 2; i++) {
         struct tt_hello hello = {.from = 2, .to = 1, .from_incarnation = 102, .to_incarnation = 7};
         (void)snprintf(hello.cluster_id, sizeof hello.cluster_id, "%s", CLUSTER_ID);
@@ -78,14 +78,14 @@ static void the_word_of_a_spare_ends_nobody(void **state)
         assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
         WAIT_UNTIL(world, world->nodes[1].stats.refused_count > i);
         assert_int_equal(world->nodes[1].disowned_by, i == 0 ? 0 : 2);
-        spare.role = TT_ROLE_VOTER;
-        tt_transport_set_peers(world->nodes[1].transport, &spare, 1);
+        non_voter.role = TT_ROLE_VOTER;
+        tt_transport_set_peers(world->nodes[1].transport, &non_voter, 1);
     }
     world->nodes[2].port = 0;
 }
 
 /* Opens `count` connections that start a TLS handshake and never finish it. */
-static void strangers_come(const struct world *world, int *fds, size_t count)
+static void open_stalled_connections(const struct world *world, int *fds, size_t count)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET,
                                         .sin_port = htons(world->nodes[1].port),
@@ -100,30 +100,30 @@ static void strangers_come(const struct world *world, int *fds, size_t count)
 
 /* Unauthenticated connections, however many, displace neither a new member connection nor an
  * established one. */
-static void strangers_give_way_to_members(void **state)
+static void stalled_handshakes_do_not_block_members(void **state)
 {
-    enum { CROWD = 400 };
+    enum { STALLED_COUNT = 400 };
     struct world *world = *state;
     struct end end;
-    int fds[2 * CROWD];
+    int fds[2 * STALLED_COUNT];
     uint8_t eight[8] = {1};
     raw_world(world);
-    strangers_come(world, fds, CROWD);
+    open_stalled_connections(world, fds, STALLED_COUNT);
     raw_connect(world, &end, 2);
     raw_frame(&end, TT_FRAME_HELLO, raw_hello(2, 1), false);
     assert_true(fixture_turn_until(&world->fixture, end_has_data, &end));
     assert_false(end.closed);
-    strangers_come(world, fds + CROWD, CROWD);
+    open_stalled_connections(world, fds + STALLED_COUNT, STALLED_COUNT);
     raw_frame(&end, TEXT, tt_bytes_new(eight, sizeof eight), false);
     WAIT_UNTIL(world, world->nodes[1].text_count == 1);
-    for (size_t i = 0; i < 2 * CROWD; i++) {
+    for (size_t i = 0; i < 2 * STALLED_COUNT; i++) {
         (void)close(fds[i]);
     }
     tt_tls_stream_abort(end.stream);
     assert_true(fixture_turn_until(&world->fixture, end_is_closed, &end));
 }
 
-static void bad_hellos_are_refused(void **state)
+static void bad_hellos_are_rejected(void **state)
 {
     struct world *world = *state;
     struct {
@@ -146,7 +146,7 @@ static void bad_hellos_are_refused(void **state)
     }
 }
 
-static void a_user_certificate_is_no_peer(void **state)
+static void user_certificate_is_rejected(void **state)
 {
     struct world *world = *state;
     struct end end;
@@ -174,11 +174,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TRANSPORT_TEST(a_corrupt_frame_closes_the_connection),
         TRANSPORT_TEST(an_oversized_frame_closes_the_connection),
-        TRANSPORT_TEST(a_server_that_is_no_member_is_refused_until_it_is_one),
-        TRANSPORT_TEST(the_word_of_a_spare_ends_nobody),
-        TRANSPORT_TEST(strangers_give_way_to_members),
-        TRANSPORT_TEST(bad_hellos_are_refused),
-        TRANSPORT_TEST(a_user_certificate_is_no_peer),
+        TRANSPORT_TEST(non_member_is_refused_until_it_is_added),
+        TRANSPORT_TEST(non_voter_cannot_disown_a_member),
+        TRANSPORT_TEST(stalled_handshakes_do_not_block_members),
+        TRANSPORT_TEST(bad_hellos_are_rejected),
+        TRANSPORT_TEST(user_certificate_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -29,19 +29,19 @@ static void the_largest_frame_arrives_whole(void **state)
     assert_int_equal(world->nodes[2].blob_size, 2 * TT_TRANSPORT_FRAME_SIZE_MAX);
 }
 
-static void snapshot_pieces_do_not_delay_a_heartbeat(void **state)
+static void snapshot_chunks_do_not_delay_a_heartbeat(void **state)
 {
-    enum { PIECES = 24, PIECE_SIZE = 512 << 10 };
+    enum { CHUNKS = 24, CHUNK_SIZE = 512 << 10 };
     struct world *world = *state;
-    world->tweak.receive_window_size = 256 << 10; /* each chunk waits for the core's confirmation */
+    world->overrides.receive_window_size = 256 << 10; /* each chunk waits for the core's confirmation */
     cluster_up(world, 2);
-    for (int i = 0; i < PIECES; i++) {
-        send_blob(world, 1, 2, TT_TRANSPORT_BULK, PIECE_SIZE);
+    for (int i = 0; i < CHUNKS; i++) {
+        send_blob(world, 1, 2, TT_TRANSPORT_BULK, CHUNK_SIZE);
     }
     send_text(world, 1, 2, 1);
     WAIT_UNTIL(world, world->nodes[2].text_count == 1);
-    assert_true(world->nodes[2].blobs_before_text < PIECES / 2);
-    WAIT_UNTIL(world, world->nodes[2].blob_count == PIECES);
+    assert_true(world->nodes[2].blobs_before_text < CHUNKS / 2);
+    WAIT_UNTIL(world, world->nodes[2].blob_count == CHUNKS);
 }
 
 /* When node 2's core stops draining, node 1 must neither block nor use unbounded memory. */
@@ -49,8 +49,8 @@ static void a_hung_peer_costs_a_bounded_queue(void **state)
 {
     enum { QUEUE_SIZE = 2 << 20, WINDOW_SIZE = 1 << 20 };
     struct world *world = *state;
-    world->tweak.queue_size_max = QUEUE_SIZE;
-    world->tweak.receive_window_size = WINDOW_SIZE;
+    world->overrides.queue_size_max = QUEUE_SIZE;
+    world->overrides.receive_window_size = WINDOW_SIZE;
     cluster_up(world, 2);
     struct node *sender = &world->nodes[1];
     uint64_t end_ms = tt_clock_ms(tt_clock_real()) + WAIT_MS;
@@ -81,32 +81,32 @@ static void a_hung_peer_costs_a_bounded_queue(void **state)
     assert_true(world->nodes[2].text_count >= 1);
 }
 
-static void send_pieces(struct world *world, struct tt_bytes *piece, size_t count)
+static void send_parts(struct world *world, struct tt_bytes *part, size_t count)
 {
     struct tt_bytes *parts[TT_TRANSPORT_PARTS_MAX];
     for (size_t i = 0; i < count; i++) {
-        parts[i] = piece;
+        parts[i] = part;
     }
     tt_transport_send(world->nodes[1].transport, 2, TT_TRANSPORT_FAST, BLOB, parts, count);
 }
 
 /* The queue limit counts the bytes to be sent to a peer, even if the parts share memory. */
-static void every_piece_counts_in_the_queue(void **state)
+static void shared_parts_count_toward_the_queue_limit(void **state)
 {
     enum { QUEUE_SIZE = 1 << 20, MOST = QUEUE_SIZE / PART_SIZE };
     struct world *world = *state;
     uint8_t *data = NULL;
-    struct tt_bytes *piece = tt_bytes_new_uninit(PART_SIZE, &data);
+    struct tt_bytes *part = tt_bytes_new_uninit(PART_SIZE, &data);
     memset(data, 'p', PART_SIZE);
-    world->tweak.queue_size_max = QUEUE_SIZE;
+    world->overrides.queue_size_max = QUEUE_SIZE;
     cluster_up(world, 2);
-    send_pieces(world, piece, MOST - 1);
+    send_parts(world, part, MOST - 1);
     WAIT_UNTIL(world, world->nodes[2].blob_count == 1);
     assert_int_equal(world->nodes[2].blob_size, (MOST - 1) * PART_SIZE);
-    send_pieces(world, piece, MOST);
+    send_parts(world, part, MOST);
     WAIT_UNTIL(world, world->nodes[1].stats.overflow_count == 1);
     assert_int_equal(world->nodes[2].blob_count, 1);
-    tt_bytes_unref(piece);
+    tt_bytes_unref(part);
 }
 
 static void a_restarted_peer_is_dialled_again(void **state)
@@ -117,7 +117,7 @@ static void a_restarted_peer_is_dialled_again(void **state)
     WAIT_UNTIL(world, !world->nodes[1].reachable[2]);
     WAIT_UNTIL(world, world->nodes[1].absent[2]); /* the closed port is detected */
     node_up(world, 2);
-    node_knows(world, 2, 2);
+    node_set_peers(world, 2, 2);
     WAIT_UNTIL(world, world->nodes[1].reachable[2] && world->nodes[2].reachable[1]);
     assert_false(world->nodes[1].absent[2]);
     send_text(world, 1, 2, 7);
@@ -125,16 +125,16 @@ static void a_restarted_peer_is_dialled_again(void **state)
 }
 
 /* Node 1 would back off for at least 30 s, but node 2's incoming connection shows that it is up. */
-static void a_peer_that_reaches_us_is_dialled_at_once(void **state)
+static void incoming_connection_resets_the_backoff(void **state)
 {
     struct world *world = *state;
-    world->tweak.backoff_ms_min = 60000;
-    world->tweak.backoff_ms_max = 60000;
+    world->overrides.backoff_ms_min = 60000;
+    world->overrides.backoff_ms_max = 60000;
     cluster_up(world, 2);
     node_down(world, 2);
     WAIT_UNTIL(world, !world->nodes[1].reachable[2]);
     node_up(world, 2);
-    node_knows(world, 2, 2);
+    node_set_peers(world, 2, 2);
     WAIT_UNTIL(world, world->nodes[1].reachable[2]);
 }
 
@@ -147,7 +147,7 @@ static void a_member_id_that_is_not_in_the_certificate_is_refused(void **state)
     world->nodes[3].port = world->nodes[1].port;
     struct tt_member member = member_of(world, 2);
     tt_transport_set_peers(world->nodes[1].transport, &member, 1);
-    node_knows(world, 2, 3);
+    node_set_peers(world, 2, 3);
     send_text(world, 1, 2, 1);
     WAIT_UNTIL(world, world->nodes[2].stats.refused_count >= 1);
     assert_int_equal(world->nodes[2].text_count, 0);
@@ -156,7 +156,7 @@ static void a_member_id_that_is_not_in_the_certificate_is_refused(void **state)
 }
 
 /* The peer table names member 2 as s2, but s3 listens at its address. */
-static void a_peer_of_another_name_is_not_talked_to(void **state)
+static void peer_with_the_wrong_name_is_refused(void **state)
 {
     struct world *world = *state;
     node_up(world, 1);
@@ -184,12 +184,12 @@ static void commit(struct world *world, uint64_t index, size_t count)
     tt_transport_set_committed(world->nodes[1].transport, index, &membership);
 }
 
-static void a_removed_member_is_cut_off_and_told_once_that_is_committed(void **state)
+static void removed_member_is_cut_off_and_notified_on_commit(void **state)
 {
     struct world *world = *state;
     cluster_up(world, 3);
     commit(world, 1, 3);
-    node_knows(world, 1, 2); /* an uncommitted configuration without 3 */
+    node_set_peers(world, 1, 2); /* an uncommitted configuration without 3 */
     WAIT_UNTIL(world, !world->nodes[3].reachable[1] && !world->nodes[1].reachable[3]);
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1);
     assert_int_equal(world->nodes[3].removed_index, 0);
@@ -202,39 +202,39 @@ static void a_removed_member_is_cut_off_and_told_once_that_is_committed(void **s
 
 /* A non-voter has no log to prove a removal. If it were trusted, one false notice to each member
  * would stop the whole cluster. */
-static void a_spare_is_not_believed_that_somebody_was_removed(void **state)
+static void removal_notice_from_a_non_voter_is_ignored(void **state)
 {
     struct world *world = *state;
     node_up(world, 1);
     node_up(world, 3);
     commit(world, 77, 2);
-    struct tt_member teller = member_of(world, 1);
-    teller.role = TT_ROLE_SPARE;
-    tt_transport_set_peers(world->nodes[3].transport, &teller, 1);
+    struct tt_member sender = member_of(world, 1);
+    sender.role = TT_ROLE_SPARE;
+    tt_transport_set_peers(world->nodes[3].transport, &sender, 1);
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 1); /* node 3 reconnected after the notice */
     assert_int_equal(world->nodes[3].removed_index, 0);
-    teller.role = TT_ROLE_VOTER;
-    tt_transport_set_peers(world->nodes[3].transport, &teller, 1);
+    sender.role = TT_ROLE_VOTER;
+    tt_transport_set_peers(world->nodes[3].transport, &sender, 1);
     WAIT_UNTIL(world, world->nodes[3].removed_index == 77);
 }
 
 /* Removal revokes the member's certificate. Without the notice, the member would never learn why
  * its connections are refused. */
-static void a_removed_member_is_told_although_its_certificate_is_revoked(void **state)
+static void removed_member_is_notified_despite_revocation(void **state)
 {
     struct world *world = *state;
     const struct tt_revocation revoked = {.id = TT_STR("server.s3"), .revision = 1};
-    world_judges(world, 1);
+    world_defer_revocation(world, 1);
     node_up(world, 1);
     node_up(world, 3);
-    node_knows(world, 1, 3);
-    node_knows(world, 3, 3);
+    node_set_peers(world, 1, 3);
+    node_set_peers(world, 3, 3);
     WAIT_UNTIL(world, world->nodes[3].reachable[1]);
     tt_tls_context_revoke(world->server_tls[1], "", &revoked, 1);
     WAIT_UNTIL(world, !world->nodes[3].reachable[1]);
     WAIT_UNTIL(world, world->nodes[1].stats.refused_count > 0); /* refused, but still a member */
     assert_int_equal(world->nodes[3].removed_index, 0);
-    node_knows(world, 1, 2);
+    node_set_peers(world, 1, 2);
     commit(world, 77, 2);
     WAIT_UNTIL(world, world->nodes[3].removed_index == 77);
 }
@@ -265,7 +265,7 @@ static void a_revoked_peer_is_cut_off(void **state)
 
 /* The id, name and certificate are correct, but the data directory is not the one that the peers
  * know. */
-static void a_member_that_lost_its_memory_is_refused_and_told(void **state)
+static void member_that_lost_its_data_is_refused_and_notified(void **state)
 {
     struct world *world = *state;
     cluster_up(world, 3);
@@ -274,9 +274,9 @@ static void a_member_that_lost_its_memory_is_refused_and_told(void **state)
     tt_disk_memory_free(world->disks[3]);
     world->disks[3] = tt_disk_memory_new();
     assert_int_equal(tt_disk_mkdir(tt_disk_memory_disk(world->disks[3]), "member", NULL), 0);
-    world->tweak.incarnation = 999;
+    world->overrides.incarnation = 999;
     node_up(world, 3);
-    node_knows(world, 3, 3);
+    node_set_peers(world, 3, 3);
     WAIT_UNTIL(world, world->nodes[3].disowned_by != 0);
     WAIT_UNTIL(world,
                world->nodes[1].stats.refused_count + world->nodes[2].stats.refused_count > 0);
@@ -288,25 +288,25 @@ static void a_member_that_lost_its_memory_is_refused_and_told(void **state)
     assert_int_equal(world->nodes[1].text_count + world->nodes[3].text_count, 0);
     /* The original incarnation is accepted again. */
     node_down(world, 3);
-    world->tweak.incarnation = 0;
+    world->overrides.incarnation = 0;
     node_up(world, 3);
-    node_knows(world, 3, 3);
+    node_set_peers(world, 3, 3);
     WAIT_UNTIL(world, all_reachable(world, 3));
     assert_int_equal(world->nodes[3].disowned_by, 0);
 }
 
 /* Peers remember an incarnation across a restart of either side. */
-static void who_a_member_is_outlives_a_restart_of_those_who_met_it(void **state)
+static void known_incarnations_survive_a_restart(void **state)
 {
     struct world *world = *state;
     cluster_up(world, 2);
     node_down(world, 1);
     node_down(world, 2);
     node_up(world, 1);
-    node_knows(world, 1, 2);
-    world->tweak.incarnation = 999;
+    node_set_peers(world, 1, 2);
+    world->overrides.incarnation = 999;
     node_up(world, 2);
-    node_knows(world, 2, 2);
+    node_set_peers(world, 2, 2);
     WAIT_UNTIL(world, world->nodes[2].disowned_by == 1);
     assert_false(world->nodes[1].reachable[2]);
 }
@@ -316,19 +316,19 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TRANSPORT_TEST(three_servers_reach_each_other_in_order),
         TRANSPORT_TEST(the_largest_frame_arrives_whole),
-        TRANSPORT_TEST(snapshot_pieces_do_not_delay_a_heartbeat),
+        TRANSPORT_TEST(snapshot_chunks_do_not_delay_a_heartbeat),
         TRANSPORT_TEST(a_hung_peer_costs_a_bounded_queue),
-        TRANSPORT_TEST(every_piece_counts_in_the_queue),
+        TRANSPORT_TEST(shared_parts_count_toward_the_queue_limit),
         TRANSPORT_TEST(a_restarted_peer_is_dialled_again),
-        TRANSPORT_TEST(a_peer_that_reaches_us_is_dialled_at_once),
+        TRANSPORT_TEST(incoming_connection_resets_the_backoff),
         TRANSPORT_TEST(a_member_id_that_is_not_in_the_certificate_is_refused),
-        TRANSPORT_TEST(a_peer_of_another_name_is_not_talked_to),
-        TRANSPORT_TEST(a_removed_member_is_cut_off_and_told_once_that_is_committed),
-        TRANSPORT_TEST(a_spare_is_not_believed_that_somebody_was_removed),
-        TRANSPORT_TEST(a_removed_member_is_told_although_its_certificate_is_revoked),
+        TRANSPORT_TEST(peer_with_the_wrong_name_is_refused),
+        TRANSPORT_TEST(removed_member_is_cut_off_and_notified_on_commit),
+        TRANSPORT_TEST(removal_notice_from_a_non_voter_is_ignored),
+        TRANSPORT_TEST(removed_member_is_notified_despite_revocation),
         TRANSPORT_TEST(a_revoked_peer_is_cut_off),
-        TRANSPORT_TEST(a_member_that_lost_its_memory_is_refused_and_told),
-        TRANSPORT_TEST(who_a_member_is_outlives_a_restart_of_those_who_met_it),
+        TRANSPORT_TEST(member_that_lost_its_data_is_refused_and_notified),
+        TRANSPORT_TEST(known_incarnations_survive_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -47,7 +47,7 @@ static void on_stopped(void *ctx)
 {
     struct node *node = ctx;
     tt_transport_free(node->transport);
-    tt_peer_book_free(node->book);
+    tt_peer_directory_free(node->directory);
     node->transport = NULL;
     node->stopped = true;
 }
@@ -71,16 +71,16 @@ void node_up_as(struct world *world, uint64_t id, uint64_t claimed_id)
     if (node->box == NULL) {
         node->box = tt_mailbox_new(1024, NULL, NULL);
     }
-    struct tt_transport_config config = world->tweak;
+    struct tt_transport_config config = world->overrides;
     config.self_id = claimed_id;
     config.cluster = "test";
     config.cluster_id = CLUSTER_ID;
     config.incarnation = config.incarnation != 0 ? config.incarnation : 100 + id;
-    fixture_must(tt_peer_book_open(tt_disk_memory_disk(world->disks[id]), "member", CLUSTER_ID,
-                                   &node->book, &err),
+    fixture_must(tt_peer_directory_open(tt_disk_memory_disk(world->disks[id]), "member", CLUSTER_ID,
+                                   &node->directory, &err),
                  &err);
-    config.book = node->book;
-    config.disowned = on_disowned;
+    config.peer_directory = node->directory;
+    config.incarnation_mismatch = on_disowned;
     config.removed = on_removed;
     config.host = "127.0.0.1";
     config.port = world->ports[id];
@@ -103,7 +103,7 @@ void node_up(struct world *world, uint64_t id)
     node_up_as(world, id, id);
 }
 
-void node_knows(struct world *world, uint64_t id, size_t count)
+void node_set_peers(struct world *world, uint64_t id, size_t count)
 {
     struct tt_member members[NODES];
     for (size_t i = 0; i < count; i++) {
@@ -180,7 +180,7 @@ int world_up(void **state)
 }
 
 /* Lets revoked peers complete the TLS handshake with server `id`, as in production. */
-void world_judges(struct world *world, unsigned id)
+void world_defer_revocation(struct world *world, unsigned id)
 {
     char name[16];
     char paths[3][FIXTURE_PATH_SIZE];
@@ -189,7 +189,7 @@ void world_judges(struct world *world, unsigned id)
     (void)snprintf(name, sizeof name, "s%u", id);
     struct tt_tls_config config = fixture_config(true, paths, &world->fixture, name);
     config.alpn = TT_TRANSPORT_ALPN;
-    config.client_auth = TT_TLS_CLIENT_JUDGED;
+    config.client_auth = TT_TLS_CLIENT_OWNER_CHECKS;
     tt_tls_context_unref(world->server_tls[id]);
     fixture_must(tt_tls_context_new(&config, &world->server_tls[id], &err), &err);
 }
@@ -233,7 +233,7 @@ void cluster_up(struct world *world, size_t count)
         node_up(world, id);
     }
     for (uint64_t id = 1; id <= count; id++) {
-        node_knows(world, id, count);
+        node_set_peers(world, id, count);
     }
     WAIT_UNTIL(world, all_reachable(world, count));
 }
@@ -283,6 +283,6 @@ void raw_world(struct world *world)
 {
     node_up(world, 1);
     world->nodes[2].port = 1; /* closed port: only incoming connections matter */
-    node_knows(world, 1, 2);
+    node_set_peers(world, 1, 2);
     world->nodes[2].port = 0;
 }

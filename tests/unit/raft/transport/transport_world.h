@@ -26,7 +26,7 @@ struct node {
     bool reachable[NODES + 1]; /* by id */
     bool absent[NODES + 1];    /* by peer id: its port is closed */
     bool stopped;
-    struct tt_peer_book *book;
+    struct tt_peer_directory *directory;
     uint64_t disowned_by;       /* peer that knows another incarnation of this id */
     uint64_t removed_index;     /* index from the removal notice */
     uint64_t text_count;        /* frames of type TEXT */
@@ -46,20 +46,20 @@ struct world {
     struct tt_disk_memory *disks[NODES + 1]; /* disks for the peer directories */
     uint16_t ports[NODES + 1];               /* by id; reserved while a node is down */
     int port_fds[NODES + 1];                 /* sockets that reserve the ports */
-    struct tt_transport_config tweak;        /* limits for the next node_up */
+    struct tt_transport_config overrides;        /* limits for the next node_up */
 };
 
 struct tt_member member_of(const struct world *world, uint64_t id);
 void node_up_as(struct world *world, uint64_t id, uint64_t claimed_id);
 void node_up(struct world *world, uint64_t id);
-void node_knows(struct world *world, uint64_t id, size_t count);
+void node_set_peers(struct world *world, uint64_t id, size_t count);
 void drain(struct world *world);
 void node_down(struct world *world, uint64_t id);
 void send_text(struct world *world, uint64_t from, uint64_t to, uint64_t value);
 void send_blob(struct world *world, uint64_t from, uint64_t to, enum tt_transport_channel channel,
                size_t size);
 int world_up(void **state);
-void world_judges(struct world *world, unsigned id);
+void world_defer_revocation(struct world *world, unsigned id);
 int world_down(void **state);
 bool all_reachable(const struct world *world, size_t count);
 void cluster_up(struct world *world, size_t count);

@@ -13,13 +13,13 @@ struct matrix {
     struct tt_disk_memory *memory;
     struct tt_disk_memory *stale[3];
     size_t intact; /* number of each verdict */
-    size_t refused;
+    size_t rejected;
 };
 
 static void build(struct matrix *m)
 {
     m->memory = log_disk_new();
-    struct tt_wal *wal = log_make(m->memory);
+    struct tt_wal *wal = log_create(m->memory);
     assert_int_equal(tt_wal_stage_hard_state(wal, 2, 3, NULL), 0);
     assert_int_equal(log_append(wal, 1, 200, 2, NULL), 0);
     assert_int_equal(tt_wal_watermark(wal, NULL), 0);
@@ -58,7 +58,7 @@ static int teardown(void **state)
 
 /* Opens the log on `damaged`, asserts that it is intact or rejected as corrupt, and frees
  * `damaged`. */
-static void expect_intact_or_refused(struct matrix *m, struct tt_disk_memory *damaged,
+static void expect_intact_or_rejected(struct matrix *m, struct tt_disk_memory *damaged,
                                      const char *path, const char *how, size_t at)
 {
     const struct tt_wal_config config = log_config(damaged);
@@ -74,7 +74,7 @@ static void expect_intact_or_refused(struct matrix *m, struct tt_disk_memory *da
         }
         log_expect(wal, KEEP, LAST, 2);
     } else {
-        m->refused++;
+        m->rejected++;
         if (r != TT_ECORRUPT || found.verdict != TT_WAL_CORRUPT || found.reason[0] == 0) {
             fail_msg("%s %s at %zu: %s, not a verdict", path, how, at, tt_err_name(r));
         }
@@ -85,8 +85,8 @@ static void expect_intact_or_refused(struct matrix *m, struct tt_disk_memory *da
 
 static void report(struct matrix *m, const char *what)
 {
-    print_message("%s: %zu intact, %zu refused\n", what, m->intact, m->refused);
-    assert_true(m->refused > 0);
+    print_message("%s: %zu intact, %zu refused\n", what, m->intact, m->rejected);
+    assert_true(m->rejected > 0);
 }
 
 static void a_flipped_bit_is_never_accepted(void **state)
@@ -105,7 +105,7 @@ static void a_flipped_bit_is_never_accepted(void **state)
             struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
             tt_disk_memory_bytes(damaged, path, &size)[at] ^= (uint8_t)(1u << (at % 8));
             size_t intact = m->intact;
-            expect_intact_or_refused(m, damaged, path, "flip", at);
+            expect_intact_or_rejected(m, damaged, path, "flip", at);
             bool segment = strstr(path, "segment") != NULL;
             if (segment && m->intact != intact) {
                 fail_msg("%s: a flip at %zu went unnoticed", path, at);
@@ -128,16 +128,16 @@ static void zeroed_sectors_are_never_accepted_as_the_end(void **state)
             size_t length = lengths[at / 512 % 3];
             length = length < size - at ? length : size - at;
             memset(tt_disk_memory_bytes(damaged, path, &size) + at, 0, length);
-            expect_intact_or_refused(m, damaged, path, "zero", at);
+            expect_intact_or_rejected(m, damaged, path, "zero", at);
         }
         struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
         memset(tt_disk_memory_bytes(damaged, path, &size), 0, size);
-        expect_intact_or_refused(m, damaged, path, "zero all", 0);
+        expect_intact_or_rejected(m, damaged, path, "zero all", 0);
     }
     report(m, "zero");
 }
 
-static void cut_and_removed_files_are_refused(void **state)
+static void truncated_and_removed_files_are_rejected(void **state)
 {
     struct matrix *m = *state;
     const char *path = NULL;
@@ -147,17 +147,17 @@ static void cut_and_removed_files_are_refused(void **state)
         for (size_t cut = 0; cut < size; cut += 1021) {
             struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
             tt_disk_memory_put(damaged, path, bytes, cut);
-            expect_intact_or_refused(m, damaged, path, "cut", cut);
+            expect_intact_or_rejected(m, damaged, path, "cut", cut);
         }
         struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
         assert_int_equal(tt_disk_unlink(tt_disk_memory_disk(damaged), path, NULL), 0);
-        expect_intact_or_refused(m, damaged, path, "removed", 0);
+        expect_intact_or_rejected(m, damaged, path, "removed", 0);
     }
     assert_int_equal(m->intact, 0);
     report(m, "cut");
 }
 
-static void swapped_files_are_refused(void **state)
+static void swapped_files_are_rejected(void **state)
 {
     struct matrix *m = *state;
     const char *a = NULL;
@@ -171,10 +171,10 @@ static void swapped_files_are_refused(void **state)
             struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
             tt_disk_memory_put(damaged, a, b_bytes, b_size);
             tt_disk_memory_put(damaged, b, a_bytes, a_size);
-            expect_intact_or_refused(m, damaged, a, "swap", j);
+            expect_intact_or_rejected(m, damaged, a, "swap", j);
             damaged = tt_disk_memory_clone(m->memory);
             tt_disk_memory_put(damaged, a, b_bytes, b_size);
-            expect_intact_or_refused(m, damaged, a, "copy", j);
+            expect_intact_or_rejected(m, damaged, a, "copy", j);
         }
     }
     assert_int_equal(m->intact, 0);
@@ -191,7 +191,7 @@ static void stale_copies_never_shorten_the_log(void **state)
             const uint8_t *bytes = tt_disk_memory_bytes(m->stale[s], path, &size);
             struct tt_disk_memory *damaged = tt_disk_memory_clone(m->memory);
             tt_disk_memory_put(damaged, path, bytes, size);
-            expect_intact_or_refused(m, damaged, path, "stale", s);
+            expect_intact_or_rejected(m, damaged, path, "stale", s);
             /* Also restores one stale sector at a time. */
             size_t now_size = 0;
             const uint8_t *now = tt_disk_memory_bytes(m->memory, path, &now_size);
@@ -199,7 +199,7 @@ static void stale_copies_never_shorten_the_log(void **state)
                 if (memcmp(bytes + at, now + at, 512) != 0) {
                     damaged = tt_disk_memory_clone(m->memory);
                     memcpy(tt_disk_memory_bytes(damaged, path, &now_size) + at, bytes + at, 512);
-                    expect_intact_or_refused(m, damaged, path, "stale sector", at);
+                    expect_intact_or_rejected(m, damaged, path, "stale sector", at);
                 }
             }
         }
@@ -235,7 +235,7 @@ static void damage_in_several_places_is_never_accepted(void **state)
                 memset(bytes + at, (int)tt_rng_below(&rng, 2), length);
             }
         }
-        expect_intact_or_refused(m, damaged, "random", "damage", (size_t)round);
+        expect_intact_or_rejected(m, damaged, "random", "damage", (size_t)round);
     }
     report(m, "random");
 }
@@ -243,21 +243,21 @@ static void damage_in_several_places_is_never_accepted(void **state)
 /* Two histories of one log have diverged, as when a disk image is restored and used again. Every
  * sector of both is valid at its position; only the chain shows that they do not belong
  * together. */
-static void segments_of_two_histories_are_refused(void **state)
+static void segments_of_two_histories_are_rejected(void **state)
 {
     (void)state;
-    struct tt_disk_memory *lives[2] = {log_disk_new(), NULL};
-    struct tt_wal *wal = log_make(lives[0]);
+    struct tt_disk_memory *histories[2] = {log_disk_new(), NULL};
+    struct tt_wal *wal = log_create(histories[0]);
     assert_int_equal(log_append(wal, 1, 3, 1, NULL), 0);
     assert_int_equal(tt_wal_stop(wal, NULL), 0);
     tt_wal_free(wal);
-    lives[1] = tt_disk_memory_clone(lives[0]);
+    histories[1] = tt_disk_memory_clone(histories[0]);
     for (size_t i = 0; i < 2; i++) {
         struct tt_wal_recovered found;
         const char *text = i == 0 ? "one" : "two";
         struct tt_bytes *payload = tt_bytes_new(text, 3);
         struct tt_wal_entry entry = {.index = 4, .term = 1, .type = 1, .payload = payload};
-        wal = log_reopen(lives[i], NULL, &found);
+        wal = log_reopen(histories[i], NULL, &found);
         assert_int_equal(tt_wal_stage_entry(wal, &entry, NULL), 0);
         assert_int_equal(log_flush(wal, NULL), 0);
         assert_int_equal(log_append(wal, 5, 120, 1, NULL), 0);
@@ -267,15 +267,15 @@ static void segments_of_two_histories_are_refused(void **state)
     }
     TT_AUTO_FREE char *path = tt_xasprintf("%s/segment-0000000000000001", LOG_DIR);
     size_t size = 0;
-    const uint8_t *other = tt_disk_memory_bytes(lives[1], path, &size);
-    tt_disk_memory_put(lives[0], path, other, size);
-    const struct tt_wal_config config = log_config(lives[0]);
+    const uint8_t *other = tt_disk_memory_bytes(histories[1], path, &size);
+    tt_disk_memory_put(histories[0], path, other, size);
+    const struct tt_wal_config config = log_config(histories[0]);
     struct tt_wal_recovered found;
     assert_int_equal(tt_wal_open(&config, &wal, &found, NULL), TT_ECORRUPT);
     assert_string_equal(found.reason, "a batch does not continue the chain");
     assert_int_equal(found.segment, 2);
-    tt_disk_memory_free(lives[0]);
-    tt_disk_memory_free(lives[1]);
+    tt_disk_memory_free(histories[0]);
+    tt_disk_memory_free(histories[1]);
 }
 
 int main(void)
@@ -284,12 +284,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_flipped_bit_is_never_accepted, setup, teardown),
         cmocka_unit_test_setup_teardown(zeroed_sectors_are_never_accepted_as_the_end, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(cut_and_removed_files_are_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(swapped_files_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(truncated_and_removed_files_are_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(swapped_files_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(stale_copies_never_shorten_the_log, setup, teardown),
         cmocka_unit_test_setup_teardown(damage_in_several_places_is_never_accepted, setup,
                                         teardown),
-        cmocka_unit_test(segments_of_two_histories_are_refused),
+        cmocka_unit_test(segments_of_two_histories_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -190,7 +190,7 @@ static bool sweep_one(uint64_t nth, uint64_t seed)
     struct run *run = TT_NEW(struct run);
     tt_rng_seed(&run->rng, seed);
     run->memory = log_disk_new();
-    run->wal = log_make(run->memory);
+    run->wal = log_create(run->memory);
     assert_int_equal(tt_disk_sync_dir(tt_disk_memory_disk(run->memory), ".", NULL), 0);
     run->acked.first = 1;
     run->acked.term = 1;
@@ -237,7 +237,7 @@ static void any_part_of_the_last_batch_may_be_missing(void **state)
     struct tt_rng rng;
     tt_rng_seed(&rng, 1);
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     assert_int_equal(log_append(wal, 1, 5, 1, NULL), 0);
     assert_int_equal(tt_wal_stop(wal, NULL), 0);
     for (uint64_t i = 6; i <= 12; i++) {

@@ -35,7 +35,7 @@ static inline size_t entry_size(uint64_t index, uint64_t term)
     return (size_t)(index * 7919 + term * 104729) % 1500;
 }
 
-static inline struct tt_wal_entry entry_make(uint64_t index, uint64_t term)
+static inline struct tt_wal_entry entry_create(uint64_t index, uint64_t term)
 {
     size_t size = entry_size(index, term);
     uint8_t *data = NULL;
@@ -48,7 +48,7 @@ static inline struct tt_wal_entry entry_make(uint64_t index, uint64_t term)
 
 static inline int entry_stage(struct tt_wal *wal, uint64_t index, uint64_t term, struct tt_err *err)
 {
-    struct tt_wal_entry entry = entry_make(index, term);
+    struct tt_wal_entry entry = entry_create(index, term);
     int r = tt_wal_stage_entry(wal, &entry, err);
     tt_bytes_unref(entry.payload);
     return r;
@@ -83,7 +83,7 @@ static inline struct tt_disk_memory *log_disk_new(void)
 }
 
 /* Creates and opens an empty log. */
-static inline struct tt_wal *log_make(struct tt_disk_memory *memory)
+static inline struct tt_wal *log_create(struct tt_disk_memory *memory)
 {
     const struct tt_wal_config config = log_config(memory);
     struct tt_wal *wal = NULL;
@@ -119,7 +119,7 @@ static inline void log_expect(struct tt_wal *wal, uint64_t from, uint64_t to, ui
         assert_int_equal(tt_wal_read(&plan, entries, NULL), 0);
         for (size_t i = 0; i < plan.count; i++, from++) {
             if (from <= to) {
-                struct tt_wal_entry expected = entry_make(from, term);
+                struct tt_wal_entry expected = entry_create(from, term);
                 size_t size = entries[i].payload ? entries[i].payload->size : 0;
                 assert_int_equal(entries[i].index, from);
                 assert_int_equal(entries[i].term, term);

@@ -5,7 +5,7 @@ static void finds_entries_term_and_vote_after_reopening(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_recovered found;
     assert_int_equal(tt_wal_stage_hard_state(wal, 3, 2, NULL), 0);
     assert_int_equal(log_append(wal, 1, 20, 3, NULL), 0);
@@ -24,7 +24,7 @@ static void rolls_over_many_segments_and_reads_across_them(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_recovered found;
     assert_int_equal(log_append(wal, 1, 600, 1, NULL), 0);
     assert_true(tt_wal_disk_bytes(wal) > 5 * LOG_SEGMENT);
@@ -40,7 +40,7 @@ static void fills_segments_exactly_to_their_end(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_recovered found;
     uint64_t index = 1;
     /* A hard state takes one sector, so 127 of them and the header fill a segment exactly. */
@@ -63,7 +63,7 @@ static void truncation_replaces_the_end(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_recovered found;
     assert_int_equal(log_append(wal, 1, 30, 1, NULL), 0);
     assert_int_equal(tt_wal_stage_truncate(wal, 11, NULL), 0);
@@ -80,11 +80,11 @@ static void truncation_replaces_the_end(void **state)
     tt_disk_memory_free(memory);
 }
 
-static void entries_truncated_within_their_batch_are_gone(void **state)
+static void entries_truncated_within_their_batch_are_dropped(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_recovered found;
     assert_int_equal(entry_stage(wal, 1, 1, NULL), 0);
     assert_int_equal(entry_stage(wal, 2, 1, NULL), 0);
@@ -119,7 +119,7 @@ static void a_synced_snapshot_removes_old_segments(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_recovered found;
     assert_int_equal(log_append(wal, 1, 600, 1, NULL), 0);
     size_t before = file_count(memory);
@@ -150,7 +150,7 @@ static void an_installed_snapshot_drops_everything_before_it(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_recovered found;
     assert_int_equal(log_append(wal, 1, 300, 1, NULL), 0);
     struct tt_wal_snapshot snapshot = snapshot_at(1000, 4);
@@ -169,11 +169,11 @@ static void an_installed_snapshot_drops_everything_before_it(void **state)
     tt_disk_memory_free(memory);
 }
 
-static void records_that_cannot_follow_are_refused(void **state)
+static void out_of_sequence_records_are_rejected(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     assert_int_equal(log_append(wal, 1, 5, 2, NULL), 0);
     assert_int_equal(entry_stage(wal, 7, 2, NULL), TT_EBADREQUEST);
     assert_int_equal(entry_stage(wal, 6, 1, NULL), TT_EBADREQUEST);
@@ -191,11 +191,11 @@ static void records_that_cannot_follow_are_refused(void **state)
     tt_disk_memory_free(memory);
 }
 
-static void a_full_batch_says_so_and_a_too_large_entry_is_invalid(void **state)
+static void full_batch_and_oversized_entry_are_reported(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     uint64_t index = 1;
     int r = 0;
     while ((r = entry_stage(wal, index, 1, NULL)) == 0) {
@@ -221,7 +221,7 @@ static void unsynced_entries_cannot_be_read(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_plan plan;
     assert_int_equal(entry_stage(wal, 1, 1, NULL), 0);
     assert_int_equal(tt_wal_plan(wal, 1, 1, &plan, NULL), TT_ENOTFOUND);
@@ -237,7 +237,7 @@ static void a_failed_sync_kills_the_log(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     assert_int_equal(log_append(wal, 1, 3, 1, NULL), 0);
     assert_int_equal(entry_stage(wal, 4, 1, NULL), 0);
     tt_disk_memory_fail_at(memory, 2, TT_EIO);
@@ -255,7 +255,7 @@ static void prepared_segments_are_used_without_filling_them_again(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
-    struct tt_wal *wal = log_make(memory);
+    struct tt_wal *wal = log_create(memory);
     struct tt_wal_prepare job;
     assert_in_range(tt_wal_prepare_share(wal), 1, 5); /* the first segment is almost empty */
     for (uint64_t number = 2; number <= 3; number++) {
@@ -278,12 +278,12 @@ static void prepared_segments_are_used_without_filling_them_again(void **state)
     tt_disk_memory_free(memory);
 }
 
-static void bootstrap_entries_are_there(void **state)
+static void bootstrap_entries_are_readable(void **state)
 {
     (void)state;
     struct tt_disk_memory *memory = log_disk_new();
     const struct tt_wal_config config = log_config(memory);
-    struct tt_wal_entry first = entry_make(1, 1);
+    struct tt_wal_entry first = entry_create(1, 1);
     assert_int_equal(tt_wal_bootstrap(&config, &first, 1, NULL), 0);
     tt_bytes_unref(first.payload);
     struct tt_wal_recovered found;
@@ -302,15 +302,15 @@ int main(void)
         cmocka_unit_test(rolls_over_many_segments_and_reads_across_them),
         cmocka_unit_test(fills_segments_exactly_to_their_end),
         cmocka_unit_test(truncation_replaces_the_end),
-        cmocka_unit_test(entries_truncated_within_their_batch_are_gone),
+        cmocka_unit_test(entries_truncated_within_their_batch_are_dropped),
         cmocka_unit_test(a_synced_snapshot_removes_old_segments),
         cmocka_unit_test(an_installed_snapshot_drops_everything_before_it),
-        cmocka_unit_test(records_that_cannot_follow_are_refused),
-        cmocka_unit_test(a_full_batch_says_so_and_a_too_large_entry_is_invalid),
+        cmocka_unit_test(out_of_sequence_records_are_rejected),
+        cmocka_unit_test(full_batch_and_oversized_entry_are_reported),
         cmocka_unit_test(unsynced_entries_cannot_be_read),
         cmocka_unit_test(a_failed_sync_kills_the_log),
         cmocka_unit_test(prepared_segments_are_used_without_filling_them_again),
-        cmocka_unit_test(bootstrap_entries_are_there),
+        cmocka_unit_test(bootstrap_entries_are_readable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -214,7 +214,7 @@ static bool segment_exists(const struct fixture *f, unsigned number)
     return access(path, F_OK) == 0;
 }
 
-static void writes_go_on_while_a_segment_is_being_removed(void **state)
+static void writes_continue_while_a_segment_is_removed(void **state)
 {
     struct fixture *f = *state;
     enum { ENTRIES = 40, PAYLOAD = 4096 }; /* more than two segments */
@@ -262,7 +262,7 @@ static void writes_go_on_while_a_segment_is_being_removed(void **state)
     tt_bytes_unref(payload);
 }
 
-static void reads_come_back_through_the_pool(void **state)
+static void reads_complete_through_the_pool(void **state)
 {
     struct fixture *f = *state;
     thread_start(f, tt_disk_system(), f->dir, 1 << 20);
@@ -273,33 +273,33 @@ static void reads_come_back_through_the_pool(void **state)
     append.count = 2;
     f->queue.submit(f->queue.ctx, &append);
     wait_done(f, 1);
-    struct tt_wal_entry *room = tt_xcalloc(TT_WAL_READ_COUNT_MAX, sizeof *room);
+    struct tt_wal_entry *read_buffer = tt_xcalloc(TT_WAL_READ_COUNT_MAX, sizeof *read_buffer);
     struct tt_wal_req read = {.op = TT_WAL_OP_READ,
                               .epoch = 1,
                               .first_index = 1,
                               .size_max = 1 << 20,
-                              .read_entries = room,
+                              .read_entries = read_buffer,
                               .done = on_done,
                               .owner = f};
     f->queue.submit(f->queue.ctx, &read);
     wait_done(f, 2);
     assert_int_equal(read.result, 0);
     assert_int_equal(read.read_count, 2);
-    assert_memory_equal(room[0].payload->ptr, "contents", 8);
-    assert_int_equal(room[1].type, 2);
-    assert_null(room[1].payload);
-    tt_bytes_unref(room[0].payload);
+    assert_memory_equal(read_buffer[0].payload->ptr, "contents", 8);
+    assert_int_equal(read_buffer[1].type, 2);
+    assert_null(read_buffer[1].payload);
+    tt_bytes_unref(read_buffer[0].payload);
     read.epoch = 2;
     read.first_index = 3;
     f->queue.submit(f->queue.ctx, &read);
     wait_done(f, 3);
     assert_int_equal(read.result, TT_ENOTFOUND);
     tt_bytes_unref(payload);
-    tt_free(room);
+    tt_free(read_buffer);
     thread_end(f);
 }
 
-static void a_failed_disk_fails_all_requests_and_is_told_once(void **state)
+static void disk_failure_fails_all_requests_and_is_reported(void **state)
 {
     struct fixture *f = *state;
     struct tt_disk_memory *memory = tt_disk_memory_new();
@@ -336,7 +336,7 @@ static void a_failed_disk_fails_all_requests_and_is_told_once(void **state)
     tt_disk_memory_free(memory);
 }
 
-static void the_cache_keeps_the_newest_within_its_bytes(void **state)
+static void cache_keeps_the_newest_entries_within_its_limit(void **state)
 {
     (void)state;
     struct tt_wal_cache *cache = tt_wal_cache_new(10 * (64 + 100));
@@ -364,7 +364,7 @@ static void the_cache_keeps_the_newest_within_its_bytes(void **state)
     tt_bytes_unref(payload);
 }
 
-static void the_cache_keeps_little_of_what_all_members_have(void **state)
+static void cache_evicts_fully_replicated_entries(void **state)
 {
     (void)state;
     enum { PAYLOAD = 4 << 10, COUNT = 40, KEPT = 3 /* counting the overhead per entry */ };
@@ -375,9 +375,9 @@ static void the_cache_keeps_little_of_what_all_members_have(void **state)
         tt_wal_cache_append(cache, &entry);
     }
     assert_int_equal(tt_wal_cache_first(cache), 1);
-    tt_wal_cache_settle(cache, COUNT / 2); /* a member lacks the rest */
+    tt_wal_cache_set_replicated(cache, COUNT / 2); /* a member lacks the rest */
     assert_int_equal(tt_wal_cache_first(cache), COUNT / 2 + 1);
-    tt_wal_cache_settle(cache, COUNT);
+    tt_wal_cache_set_replicated(cache, COUNT);
     assert_int_equal(tt_wal_cache_first(cache), COUNT - KEPT + 1);
     assert_int_equal(tt_wal_cache_last(cache), COUNT);
     tt_wal_cache_free(cache);
@@ -389,13 +389,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(many_requests_share_few_syncs_and_complete_in_order, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(writes_go_on_while_a_segment_is_being_removed, setup,
+        cmocka_unit_test_setup_teardown(writes_continue_while_a_segment_is_removed, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(reads_come_back_through_the_pool, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_failed_disk_fails_all_requests_and_is_told_once, setup,
+        cmocka_unit_test_setup_teardown(reads_complete_through_the_pool, setup, teardown),
+        cmocka_unit_test_setup_teardown(disk_failure_fails_all_requests_and_is_reported, setup,
                                         teardown),
-        cmocka_unit_test(the_cache_keeps_the_newest_within_its_bytes),
-        cmocka_unit_test(the_cache_keeps_little_of_what_all_members_have),
+        cmocka_unit_test(cache_keeps_the_newest_entries_within_its_limit),
+        cmocka_unit_test(cache_evicts_fully_replicated_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

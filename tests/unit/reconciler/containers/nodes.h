@@ -30,7 +30,7 @@ static inline void add_labelled_node(struct world *world, const char *name, cons
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     assert_int_equal(
-        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), 0);
+        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), 0);
     assert_true(tt_json_put(object.doc, object.root, TT_STR("status"),
                             tt_json_copy(object.doc, yyjson_mut_doc_get_root(doc))));
     assert_int_equal(tt_pass_replace(pass, &view, &object, NULL), 0);
@@ -56,7 +56,7 @@ static inline void add_pod(struct world *world, const char *name, const char *re
 }
 
 /* Removes the pod immediately, without a grace period. */
-static inline void leave(struct world *world, const char *name)
+static inline void force_delete_pod(struct world *world, const char *name)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref ref = world_ref("", "pods", "default", name);

@@ -261,11 +261,11 @@ static void what_cannot_be_resolved_is_never_collected(void **state)
         bool is_namespace = cases[i].ns[0] == 0;
         const struct tt_object_ref data =
             world_ref("", is_namespace ? "namespaces" : "configmaps", cases[i].ns, "data");
-        world->notes.len = 0;
+        world->events.len = 0;
         create_data(world, cases[i].ns, reference(world, cases[i].kind, cases[i].name, owner));
         world_settle(world);
         assert_true(exists(world, data));
-        assert_true(world_noted(world, cases[i].reason));
+        assert_true(world_has_event(world, cases[i].reason));
         world_delete(world, data);
         world->now_ms += 2000;
         world_settle(world);
@@ -519,9 +519,9 @@ static void an_opened_secret_is_overwritten(void **state)
     struct tt_view view;
     const struct tt_object_ref ref = secret("opened");
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
-    struct tt_reading reading = {.arena = world->scratch, .seal = world->seal};
-    struct tt_observer observer = {.reading = &reading};
-    assert_true(tt_observe_mentions(&observer, view.item, "Yg=="));
+    struct tt_change_cache reading = {.arena = world->scratch, .seal = world->seal};
+    struct tt_observer observer = {.change_cache = &reading};
+    assert_true(tt_observe_contains(&observer, view.item, "Yg=="));
     size_t used = tt_arena_used(world->scratch);
     tt_arena_reset(world->scratch);
     const char *left = tt_arena_alloc(world->scratch, used);
@@ -532,8 +532,8 @@ static void an_opened_secret_is_overwritten(void **state)
 
 static bool has_metadata(struct world *world, const struct tt_item *item, const char *name)
 {
-    struct tt_reading reading = {.arena = world->scratch, .seal = world->seal};
-    struct tt_observer observer = {.reading = &reading};
+    struct tt_change_cache reading = {.arena = world->scratch, .seal = world->seal};
+    struct tt_observer observer = {.change_cache = &reading};
     const struct tt_str names[] = {TT_STR("nothing"), tt_str_c(name)};
     unsigned found = tt_observe_metadata(&observer, item, names, 2);
     assert_int_equal(found & 1u, 0);
@@ -639,7 +639,7 @@ struct home {
 
 static void tell_authority(struct home *home, const char *text)
 {
-    TT_AUTO_FREE struct tt_authority_text *now = TT_NEW(struct tt_authority_text);
+    TT_AUTO_FREE struct tt_ca_bundle *now = TT_NEW(struct tt_ca_bundle);
     now->size = strlen(text);
     memcpy(now->text, text, now->size);
     tt_cell_write(home->authority, now);
@@ -648,7 +648,7 @@ static void tell_authority(struct home *home, const char *text)
 static int home_up(void **state)
 {
     struct home *home = TT_NEW(struct home);
-    home->authority = tt_cell_new(sizeof(struct tt_authority_text));
+    home->authority = tt_cell_new(sizeof(struct tt_ca_bundle));
     tell_authority(home, "first");
     home->world = world_new();
     world_add(home->world, tt_account_controller_new(home->authority));

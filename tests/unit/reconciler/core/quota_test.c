@@ -28,7 +28,7 @@ static int try_create(struct world *world, const char *api_version, const char *
     yyjson_mut_doc *doc;
     tt_err_init(err);
     assert_int_equal(
-        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, err), 0);
+        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, err), 0);
     const struct tt_kind *type = tt_kinds_kind(pass->kinds, tt_str_c(api_version), tt_str_c(kind));
     assert_non_null(type);
     int r = tt_pass_create(pass, type, TT_STR(NS), doc, err);
@@ -175,7 +175,7 @@ static void one_plan_charges_all_it_creates(void **state)
         yyjson_mut_doc *doc;
         assert_int_equal(tt_json_parse(pass->arena,
                                        TT_STR("{\"metadata\":{\"generateName\":\"s\"}}"),
-                                       TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                                       TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
                          0);
         assert_int_equal(tt_pass_create(pass, kind, TT_STR(NS), doc, &err),
                          i < 2 ? 0 : TT_EFORBIDDEN);

@@ -7,20 +7,20 @@
 
 static const struct {
     const char *what;
-    struct tt_drift_situation is;
+    struct tt_drift_state is;
     enum tt_drift_action expected;
 } cases[] = {
-    {"nothing differs", {.is_changed = true, .policy = TT_DRIFT_REPORT}, TT_DRIFT_NOTHING},
-    {"somebody else's change is put back", {.differs = true}, TT_DRIFT_MEND},
-    {"or told", {.differs = true, .policy = TT_DRIFT_REPORT}, TT_DRIFT_TELL},
-    {"or left", {.differs = true, .policy = TT_DRIFT_IGNORE}, TT_DRIFT_LEAVE},
-    {"a wish is applied", {.differs = true, .is_changed = true}, TT_DRIFT_APPLY},
+    {"nothing differs", {.is_changed = true, .policy = TT_DRIFT_REPORT}, TT_DRIFT_ACTION_NONE},
+    {"somebody else's change is put back", {.differs = true}, TT_DRIFT_ACTION_REPAIR},
+    {"or told", {.differs = true, .policy = TT_DRIFT_REPORT}, TT_DRIFT_ACTION_REPORT},
+    {"or left", {.differs = true, .policy = TT_DRIFT_IGNORE}, TT_DRIFT_ACTION_IGNORE},
+    {"a wish is applied", {.differs = true, .is_changed = true}, TT_DRIFT_ACTION_APPLY},
     {"also where drift is told",
      {.differs = true, .is_changed = true, .policy = TT_DRIFT_REPORT},
-     TT_DRIFT_APPLY},
+     TT_DRIFT_ACTION_APPLY},
     {"and where it is left",
      {.differs = true, .is_changed = true, .policy = TT_DRIFT_IGNORE},
-     TT_DRIFT_APPLY},
+     TT_DRIFT_ACTION_APPLY},
 };
 
 static void each_difference_has_its_consequence(void **state)
@@ -61,7 +61,7 @@ static bool takes_turn(struct world *world, int number, uint64_t *ret_wait_ms)
     pass->controller = "records";
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
-    assert_int_equal(tt_drift_take_turn(pass, &view, &object, TT_STR("it"), &may, NULL), 0);
+    assert_int_equal(tt_drift_acquire_slot(pass, &view, &object, TT_STR("it"), &may, NULL), 0);
     assert_int_equal(tt_pass_update_status(pass, &view, &object, NULL), 0);
     *ret_wait_ms = pass->requeue_after_ms;
     world_commit(world, pass);

@@ -117,7 +117,7 @@ static void start(struct fixture *f)
                                             .controllers = f->controllers + f->first,
                                             .controller_count =
                                                 f->count ? f->count : OTHERS + 1 - f->first,
-                                            .rest_ms = f->rest_ms};
+                                            .sync_interval_ms = f->rest_ms};
     assert_int_equal(tt_engine_new(&config, &f->engine, NULL), 0);
 }
 

@@ -212,7 +212,7 @@ static void what_others_put_in_place_of_ours_does_not_go_with_the_object(void **
     delete_www(world);
     world_end_effect(world, www(), "look", TT_OK, OTHERS);
     assert_true(is_gone(world));
-    assert_true(world_noted(world, "RecordsOrphaned"));
+    assert_true(world_has_event(world, "RecordsOrphaned"));
 }
 
 static void what_was_last_applied_goes_though_the_wish_has_changed(void **state)
@@ -242,7 +242,7 @@ static void an_object_that_waits_for_its_server_names_the_way_out(void **state)
     delete_www(world);
     world_end_effect(world, www(), "look", TT_ETIMEOUT, "");
     assert_says(world, "Unreachable", true);
-    assert_true(world_noted(world, "spec.deletionPolicy: Retain"));
+    assert_true(world_has_event(world, "spec.deletionPolicy: Retain"));
 }
 
 static void a_silent_server_is_asked_ever_more_rarely(void **state)

@@ -10,26 +10,26 @@
 
 static const struct {
     const char *what;
-    struct software_situation is;
+    struct software_state is;
     enum software_action expected;
 } cases[] = {
     {"a new one is installed", {.is_server_ready = true}, SOFTWARE_RUN},
     {"once there is a server", {.is_server_ready = false}, SOFTWARE_NO_SERVER},
     {"one after the other", {.is_server_ready = true, .is_server_busy = true}, SOFTWARE_WAIT},
     {"a run is waited for",
-     {.is_server_ready = true, .is_server_busy = true, .is_running = true, .is_same = true},
+     {.is_server_ready = true, .is_server_busy = true, .is_running = true, .is_applied = true},
      SOFTWARE_WAIT},
     {"its end is told",
-     {.is_server_ready = true, .is_same = true, .is_recent = true},
-     SOFTWARE_TELL},
+     {.is_server_ready = true, .is_applied = true, .is_recent = true},
+     SOFTWARE_REPORT},
     {"also when others are being installed",
-     {.is_server_ready = true, .is_same = true, .is_recent = true, .is_server_busy = true},
-     SOFTWARE_TELL},
+     {.is_server_ready = true, .is_applied = true, .is_recent = true, .is_server_busy = true},
+     SOFTWARE_REPORT},
     {"a changed wish, or machine, does not wait",
      {.is_server_ready = true, .is_recent = true},
      SOFTWARE_RUN},
-    {"it is looked after", {.is_server_ready = true, .is_same = true}, SOFTWARE_RUN},
-    {"it goes without asking the server", {.is_going = true, .is_running = true}, SOFTWARE_LET_GO},
+    {"it is looked after", {.is_server_ready = true, .is_applied = true}, SOFTWARE_RUN},
+    {"it goes without asking the server", {.is_deleting = true, .is_running = true}, SOFTWARE_RELEASE},
 };
 
 static void each_situation_has_its_action(void **state)

@@ -60,7 +60,7 @@ static void values_are_compared_in_one_form(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dns_record_set set = set_of(cases[i].type, cases[i].values, cases[i].count);
-        struct dns_answer answer;
+        struct dns_response answer;
         assert_int_equal(dns_values(&set, f->arena, &answer, &f->err), TT_OK);
         assert_int_equal(answer.value_count, cases[i].expected_count);
         for (size_t k = 0; k < answer.value_count; k++) {
@@ -78,7 +78,7 @@ static void a_long_text_comes_back_whole(void **state)
     memset(text, 'k', sizeof text);
     struct tt_str value = tt_str(text, sizeof text);
     struct dns_record_set set = set_of("TXT", &value, 1);
-    struct dns_answer answer;
+    struct dns_response answer;
     assert_int_equal(dns_values(&set, f->arena, &answer, &f->err), TT_OK);
     assert_true(tt_str_eq(answer.values[0], value));
 }
@@ -98,17 +98,17 @@ static void what_is_no_answer_to_us_is_refused(void **state)
     struct fixture *f = *state;
     struct dns_record_set set = set_of("A", NULL, 0);
     struct dns_message question;
-    struct dns_answer answer;
+    struct dns_response answer;
     assert_int_equal(dns_query(&set, &no_key, &question, &f->err), TT_OK);
     struct tt_str echo = tt_str((const char *)question.bytes, question.size);
-    assert_int_equal(dns_answer(&question, TT_STR("nonsense"), f->arena, &answer, &f->err),
+    assert_int_equal(dns_response(&question, TT_STR("nonsense"), f->arena, &answer, &f->err),
                      TT_EPROTO);
-    assert_int_equal(dns_answer(&question, echo, f->arena, &answer, &f->err), TT_EPROTO);
+    assert_int_equal(dns_response(&question, echo, f->arena, &answer, &f->err), TT_EPROTO);
     question.bytes[2] |= 0x80; /* now it says that it is an answer */
-    assert_int_equal(dns_answer(&question, echo, f->arena, &answer, &f->err), TT_OK);
+    assert_int_equal(dns_response(&question, echo, f->arena, &answer, &f->err), TT_OK);
     assert_int_equal(answer.value_count, 0);
     question.id++;
-    assert_int_equal(dns_answer(&question, echo, f->arena, &answer, &f->err), TT_EPROTO);
+    assert_int_equal(dns_response(&question, echo, f->arena, &answer, &f->err), TT_EPROTO);
     dns_message_free(&question);
 }
 
@@ -118,18 +118,18 @@ static void an_unsigned_answer_to_a_signed_question_is_refused(void **state)
     const struct dns_key key = {"tutti", "hmac-sha256", "c2VjcmV0c2VjcmV0c2VjcmV0"};
     struct dns_record_set set = set_of("A", NULL, 0);
     struct dns_message asked, plain;
-    struct dns_answer answer;
+    struct dns_response answer;
     assert_int_equal(dns_query(&set, &key, &asked, &f->err), TT_OK);
     assert_int_equal(dns_query(&set, &no_key, &plain, &f->err), TT_OK);
     plain.bytes[0] = (uint8_t)(asked.id >> 8);
     plain.bytes[1] = (uint8_t)asked.id;
     plain.bytes[2] |= 0x80;
-    assert_int_equal(dns_answer(&asked, tt_str((const char *)plain.bytes, plain.size), f->arena,
+    assert_int_equal(dns_response(&asked, tt_str((const char *)plain.bytes, plain.size), f->arena,
                                 &answer, &f->err),
                      TT_EPROTO);
     assert_non_null(strstr(tt_err_cause(&f->err), "not signed with the key tutti"));
     plain.bytes[3] |= 3; /* NXDOMAIN: there is no such name */
-    assert_int_equal(dns_answer(&asked, tt_str((const char *)plain.bytes, plain.size), f->arena,
+    assert_int_equal(dns_response(&asked, tt_str((const char *)plain.bytes, plain.size), f->arena,
                                 &answer, &f->err),
                      TT_EPROTO);
     dns_message_free(&asked);

@@ -95,7 +95,7 @@ static const char *line_of(const char *orders)
     yyjson_doc *doc = NULL;
     tt_buf_init(&buf, sizeof line - 1);
     assert_int_equal(tt_json_read(arena, tt_str_c(orders), &doc, NULL), TT_OK);
-    bool ok = haproxy_order(&buf, TT_STR("web"), yyjson_doc_get_root(doc));
+    bool ok = haproxy_write_commands(&buf, TT_STR("web"), yyjson_doc_get_root(doc));
     if (!ok) {
         return "";
     }
@@ -133,10 +133,10 @@ static void no_word_begins_another_order(void **state)
 static void the_first_complaint_is_told(void **state)
 {
     (void)state;
-    struct tt_str said = haproxy_complaint(
+    struct tt_str said = haproxy_first_error(
         TT_STR("New server registered.\n\n\nbackend 'web' must use dynamic balancing.\nother\n"));
     assert_true(tt_str_eq_c(said, "backend 'web' must use dynamic balancing."));
-    assert_int_equal(haproxy_complaint(TT_STR("\n\nServer deleted.\n\n")).len, 0);
+    assert_int_equal(haproxy_first_error(TT_STR("\n\nServer deleted.\n\n")).len, 0);
 }
 
 int main(void)

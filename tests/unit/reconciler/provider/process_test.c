@@ -53,7 +53,7 @@ static void done(void *ctx, const struct tt_process_end *end)
     world->is_done = true;
     world->code = end->code;
     world->exit_status = end->exit_status;
-    world->is_out_cut = end->is_out_cut;
+    world->is_out_cut = end->is_out_truncated;
     (void)snprintf(world->out, TEXT_SIZE, "%.*s", TT_STR_ARG(end->out));
     (void)snprintf(world->log, TEXT_SIZE, "%.*s", TT_STR_ARG(end->log));
     (void)snprintf(world->message, TEXT_SIZE, "%s", end->message);

@@ -25,17 +25,17 @@ static yyjson_val *named(yyjson_val *object, struct tt_str name)
 
 /* ctx: the case. */
 static int stand(void *ctx, yyjson_val *placement, yyjson_val *site, yyjson_val *work,
-                 struct placement_standing *ret_standing)
+                 struct placement_site_state *ret_standing)
 {
     yyjson_val *said =
         named(yyjson_obj_get(ctx, "standings"), tt_json_get_str(site, "metadata.name"));
     (void)placement; /* there is one */
     (void)work;      /* likewise */
     *ret_standing =
-        (struct placement_standing){.has_it = yyjson_is_true(yyjson_obj_get(said, "hasIt")),
+        (struct placement_site_state){.is_assigned = yyjson_is_true(yyjson_obj_get(said, "hasIt")),
                                     .since_ms = (uint64_t)tt_json_get_i64(said, "since", 0),
                                     .replicas = tt_json_get_i64(said, "replicas", 0),
-                                    .merit = tt_json_get_i64(said, "merit", 0),
+                                    .score = tt_json_get_i64(said, "merit", 0),
                                     .is_lost = yyjson_is_true(yyjson_obj_get(said, "isLost"))};
     return TT_OK;
 }
@@ -49,14 +49,14 @@ static int told_secret(void *ctx, yyjson_val *site, struct tt_str function,
     return TT_OK;
 }
 
-static void write_wishes(const struct placement_wishes *wishes, struct tt_buf *text)
+static void write_wishes(const struct placement_bindings *wishes, struct tt_buf *text)
 {
     for (size_t i = 0; i < wishes->count; i++) {
-        const struct placement_wish *wish = &wishes->items[i];
+        const struct placement_binding *wish = &wishes->items[i];
         tt_buf_printf(text, "%.*s %s/%.*s%s", TT_STR_ARG(wish->site), wish->resource,
                       TT_STR_ARG(wish->name),
                       wish->is_lost   ? " (lost)"
-                      : wish->is_open ? " (open)"
+                      : wish->is_dynamic ? " (open)"
                                       : "");
         if (wish->object != NULL) {
             tt_buf_c(text, " ");
@@ -72,7 +72,7 @@ static void check(const char *name)
     TT_AUTO(tt_registry) registry = NULL;
     TT_AUTO_BUF struct tt_buf text;
     struct tt_buf json;
-    struct placement_wishes wishes;
+    struct placement_bindings wishes;
     struct tt_err err;
     yyjson_doc *doc = NULL;
     tt_err_init(&err);
@@ -89,15 +89,15 @@ static void check(const char *name)
         .kinds = kinds,
         .sites = list_of(arena, yyjson_obj_get(root, "sites")),
         .placements = list_of(arena, yyjson_obj_get(root, "placements")),
-        .works = list_of(arena, yyjson_obj_get(root, "works")),
+        .workloads = list_of(arena, yyjson_obj_get(root, "works")),
         .functions = list_of(arena, yyjson_obj_get(root, "functions")),
-        .stand = stand,
-        .told_secret = told_secret,
+        .site_state = stand,
+        .delivered_secret = told_secret,
         .ctx = root};
     if (placement_decide(&input, &wishes, &err) == TT_OK) {
         write_wishes(&wishes, &text);
     } else {
-        tt_buf_printf(&text, "placement %zu: %s\n", wishes.followed, tt_err_cause(&err));
+        tt_buf_printf(&text, "placement %zu: %s\n", wishes.processed, tt_err_cause(&err));
     }
     golden_assert("sites", name, &text);
     tt_kinds_unref(kinds);

@@ -3,16 +3,16 @@
 
 #include "tests/support/golden.h"
 
-static const struct lost_clock hour = {.now_ms = 3600000, .since_ms = 1};
+static const struct unreachable_clock hour = {.now_ms = 3600000, .since_ms = 1};
 
 /* delivery: NULL: there is none. */
-static struct placement_standing judge(const char *placement, const char *site,
+static struct placement_site_state judge(const char *placement, const char *site,
                                        const char *delivery)
 {
-    struct placement_standing standing;
+    struct placement_site_state standing;
     yyjson_doc *wish = golden_parse(tt_str_c(placement)), *from = golden_parse(tt_str_c(site));
     yyjson_doc *told = delivery != NULL ? golden_parse(tt_str_c(delivery)) : NULL;
-    (void)lost_judge(yyjson_doc_get_root(wish), yyjson_doc_get_root(from),
+    (void)unreachable_evaluate(yyjson_doc_get_root(wish), yyjson_doc_get_root(from),
                      yyjson_doc_get_root(told), &hour, &standing);
     yyjson_doc_free(wish);
     yyjson_doc_free(from);
@@ -49,7 +49,7 @@ static int64_t merit(const char *prefer, const char *site)
 {
     char placement[64];
     (void)snprintf(placement, sizeof placement, "{\"spec\":{\"prefer\":\"%s\"}}", prefer);
-    return judge(placement, site, NULL).merit;
+    return judge(placement, site, NULL).score;
 }
 
 static void the_roomier_the_cheaper_and_the_nearer_site_is_better(void **state)

@@ -18,7 +18,7 @@ static const struct tf_field disk_fields[] = {
     {.name = {"path", 4}, .type = &string, .is_computed = true},
 };
 static const struct tf_type disk = {
-    .kind = TF_OBJECT, .fields = disk_fields, .field_count = 2, .has_rules = true};
+    .kind = TF_OBJECT, .fields = disk_fields, .field_count = 2, .has_schema = true};
 static const struct tf_type disks = {.kind = TF_SET, .item = &disk};
 static const struct tf_type ports = {.kind = TF_LIST, .item = &disk};
 static const struct tf_field fields[] = {
@@ -36,7 +36,7 @@ static const struct tf_field fields[] = {
 static const struct tf_type server = {.kind = TF_OBJECT,
                                       .fields = fields,
                                       .field_count = sizeof fields / sizeof fields[0],
-                                      .has_rules = true};
+                                      .has_schema = true};
 
 struct fixture {
     struct tt_arena *arena;
@@ -64,7 +64,7 @@ static yyjson_mut_val *json(struct fixture *f, const char *text)
 {
     yyjson_mut_doc *doc = NULL;
     assert_int_equal(
-        tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+        tt_json_parse(f->arena, tt_str_c(text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
         TT_OK);
     return yyjson_mut_doc_get_root(doc);
 }
@@ -224,7 +224,7 @@ static void nobody_is_shown_what_is_sensitive(void **state)
 {
     struct fixture *f = *state;
     assert_json(
-        tf_show(f->doc, &server, settings(f, "{\"name\":\"b\",\"secret\":\"x\",\"extra\":[1]}")),
+        tf_redact(f->doc, &server, settings(f, "{\"name\":\"b\",\"secret\":\"x\",\"extra\":[1]}")),
         "{\"name\":\"b\",\"extra\":[1],\"disk\":[],\"port\":[]}");
 }
 
@@ -236,10 +236,10 @@ static void what_is_there_says_what_was_set(void **state)
            "\"groups\":null,\"tags\":{\"k\":\"v\"},\"extra\":{\"type\":\"number\",\"value\":1},"
            "\"disk\":[{\"size\":1,\"path\":\"/dev/a\"}],\"port\":[]}");
     yyjson_mut_val *given = json(f, "{\"secret\":\"known\"}"), *none = json(f, "{}");
-    assert_int_equal(tf_settings_of(f->doc, &server, there, given, NULL), TT_OK);
+    assert_int_equal(tf_settings_derive(f->doc, &server, there, given, NULL), TT_OK);
     assert_json(given, "{\"secret\":\"known\",\"name\":\"a\",\"on\":true,\"tags\":{\"k\":\"v\"},"
                        "\"extra\":1,\"disk\":[{\"size\":1}],\"port\":[]}");
-    assert_int_equal(tf_settings_of(f->doc, &server, there, none, NULL), TT_EINVALID);
+    assert_int_equal(tf_settings_derive(f->doc, &server, there, none, NULL), TT_EINVALID);
 }
 
 static void a_type_without_members_is_none(void **state)

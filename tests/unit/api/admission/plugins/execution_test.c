@@ -10,7 +10,7 @@
 #include "tests/support/store_fixture.h"
 
 #define UID "0b8cd57a-7a58-4d3e-9c3c-111111111111"
-#define MACHINE(definition)                                                                        \
+#define STATE_MACHINE(definition)                                                                        \
     "{\"kind\":\"StateMachine\",\"apiVersion\":\"workflow.tutti.dev/v1\",\"metadata\":{\"name\":"  \
     "\"m\",\"namespace\":\"shop\"},\"spec\":{\"definition\":\"" definition "\"}}"
 #define STATES(first)                                                                              \
@@ -21,18 +21,18 @@ static const struct {
     const char *phase;         /* phase after admission; "" if left to the controller */
     size_t rows;               /* additional rows in the same write */
 } machines[] = {
-    {"echo", MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true")), "Succeeded", 1},
-    {"late", MACHINE(STATES("\\\"Wait\\\",\\\"Seconds\\\":5,\\\"End\\\":true")), "Running", 3},
-    {"work", MACHINE(STATES("\\\"Task\\\",\\\"Resource\\\":\\\"w\\\",\\\"End\\\":true")), "", 0},
-    {"fail", MACHINE(STATES("\\\"Fail\\\"")), "", 0},
-    {"spin", MACHINE(STATES("\\\"Pass\\\",\\\"Next\\\":\\\"A\\\"")), "", 0},
-    {"fast", MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true") "\",\"type\":\"Express"), "Succeeded",
+    {"echo", STATE_MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true")), "Succeeded", 1},
+    {"late", STATE_MACHINE(STATES("\\\"Wait\\\",\\\"Seconds\\\":5,\\\"End\\\":true")), "Running", 3},
+    {"work", STATE_MACHINE(STATES("\\\"Task\\\",\\\"Resource\\\":\\\"w\\\",\\\"End\\\":true")), "", 0},
+    {"fail", STATE_MACHINE(STATES("\\\"Fail\\\"")), "", 0},
+    {"spin", STATE_MACHINE(STATES("\\\"Pass\\\",\\\"Next\\\":\\\"A\\\"")), "", 0},
+    {"fast", STATE_MACHINE(STATES("\\\"Pass\\\",\\\"End\\\":true") "\",\"type\":\"Express"), "Succeeded",
      1},
-    {"kept", MACHINE(STATES("\\\"Fail\\\"") "\",\"ttlSecondsAfterFinished\":7,\"type\":\"Express"),
+    {"kept", STATE_MACHINE(STATES("\\\"Fail\\\"") "\",\"ttlSecondsAfterFinished\":7,\"type\":\"Express"),
      "", 0},
     /* A stored definition that current validation would reject still runs. */
     {"once",
-     MACHINE("{\\\"Version\\\":\\\"0.9\\\",\\\"StartAt\\\":\\\"A\\\",\\\"States\\\":{\\\"A\\\":{"
+     STATE_MACHINE("{\\\"Version\\\":\\\"0.9\\\",\\\"StartAt\\\":\\\"A\\\",\\\"States\\\":{\\\"A\\\":{"
              "\\\"Type\\\":\\\"Succeed\\\"}}}"),
      "Succeeded", 1},
     {"none", NULL, "", 0},
@@ -99,7 +99,7 @@ static struct tt_object create(struct bench *b, const char *machine)
         json, sizeof json,
         "{\"metadata\":{\"name\":\"e\"},\"spec\":{\"stateMachine\":\"%s\",\"input\":[7]}}",
         machine);
-    b->admission.compare_count = b->admission.also_count = 0;
+    b->admission.compare_count = b->admission.extra_op_count = 0;
     assert_int_equal(
         tt_object_decode(kind, tt_str_c(json), TT_FIELDS_STRICT, &b->causes, &execution, NULL),
         TT_OK);
@@ -107,22 +107,22 @@ static struct tt_object create(struct bench *b, const char *machine)
     return execution;
 }
 
-static void the_first_step_is_taken_with_the_write(void **state)
+static void first_step_runs_in_create_write(void **state)
 {
     struct bench *b = *state;
     for (size_t i = 0; i < sizeof machines / sizeof machines[0]; i++) {
         struct tt_object execution = create(b, machines[i].name);
         struct tt_str phase = tt_json_mut_get_str(execution.root, "status.phase");
-        size_t holds = yyjson_mut_arr_size(tt_json_mut_get(execution.root, "metadata.finalizers"));
+        size_t finalizers = yyjson_mut_arr_size(tt_json_mut_get(execution.root, "metadata.finalizers"));
         if (!tt_str_eq_c(phase, machines[i].phase)) {
             fail_msg("%s: %.*s", machines[i].name, TT_STR_ARG(phase));
         }
-        assert_int_equal(b->admission.also_count, machines[i].rows);
-        assert_int_equal(holds, machines[i].rows > 0 ? 1 : 0);
+        assert_int_equal(b->admission.extra_op_count, machines[i].rows);
+        assert_int_equal(finalizers, machines[i].rows > 0 ? 1 : 0);
     }
 }
 
-static void one_that_waits_says_until_when(void **state)
+static void waiting_execution_has_wake_time(void **state)
 {
     struct tt_object execution = create(*state, "late");
     assert_true(tt_str_eq_c(tt_json_mut_get_str(execution.root, "status.wakeTime"),
@@ -130,11 +130,11 @@ static void one_that_waits_says_until_when(void **state)
     assert_int_equal(tt_json_mut_get_i64(execution.root, "status.observedGeneration", 0), 1);
 }
 
-static void its_history_and_its_machine_go_with_the_write(void **state)
+static void write_includes_history_and_state_machine_compare(void **state)
 {
     struct bench *b = *state;
     struct tt_object execution = create(b, "echo");
-    const struct tt_txn_op *row = &b->admission.also[0];
+    const struct tt_txn_op *row = &b->admission.extra_ops[0];
     bool has_machine = false;
     assert_int_equal(yyjson_mut_arr_size(tt_json_mut_get(execution.root, "status.output")), 1);
     assert_true(tt_str_eq_c(row->key, "t/histories/" UID ".000000000001"));
@@ -146,7 +146,7 @@ static void its_history_and_its_machine_go_with_the_write(void **state)
     assert_true(has_machine);
 }
 
-static void they_stay_as_long_as_their_machine_says(void **state)
+static void ttl_defaults_from_state_machine(void **state)
 {
     static const struct {
         const char *machine;
@@ -159,7 +159,7 @@ static void they_stay_as_long_as_their_machine_says(void **state)
     }
 }
 
-static void a_manifest_that_does_not_name_its_time_leaves_it(void **state)
+static void update_without_ttl_keeps_ttl(void **state)
 {
     struct bench *b = *state;
     struct tt_object old = create(b, "kept"), again = create(b, "kept");
@@ -168,7 +168,7 @@ static void a_manifest_that_does_not_name_its_time_leaves_it(void **state)
     assert_int_equal(tt_json_mut_get_i64(again.root, "spec.ttlSecondsAfterFinished", -1), 7);
 }
 
-static void whoever_wants_it_again_takes_its_stop_back(void **state)
+static void redrive_clears_stop(void **state)
 {
     struct bench *b = *state;
     struct tt_object old = create(b, "kept"), again = create(b, "kept");
@@ -182,7 +182,7 @@ static void whoever_wants_it_again_takes_its_stop_back(void **state)
 }
 
 /* The controller is already running for the object that starts the execution. */
-static void what_the_control_plane_starts_is_left_to_it(void **state)
+static void internal_create_defers_first_step(void **state)
 {
     struct bench *b = *state;
     b->admission.subject = NULL;
@@ -191,7 +191,7 @@ static void what_the_control_plane_starts_is_left_to_it(void **state)
 }
 
 /* Creates an Execution with an inline definition that is preceded by `spaces` spaces. */
-static int create_own(struct bench *b, const char *name, int spaces)
+static int create_inline(struct bench *b, const char *name, int spaces)
 {
     TT_AUTO_BUF struct tt_buf json;
     struct tt_object execution;
@@ -212,29 +212,29 @@ static int create_own(struct bench *b, const char *name, int spaces)
 
 /* Permission to create Executions does not include inline definitions. An inline definition also
  * cannot use the name of an existing state machine or exceed the size limit. */
-static void one_with_a_definition_is_held_to_more(void **state)
+static void inline_definition_has_extra_checks(void **state)
 {
     struct bench *b = *state;
-    assert_int_equal(create_own(b, "mine", 0), TT_EFORBIDDEN);
-    assert_int_equal(create_own(b, "echo", 0), TT_EINVALID);
-    assert_int_equal(create_own(b, "mine", 128 << 10), TT_EINVALID);
+    assert_int_equal(create_inline(b, "mine", 0), TT_EFORBIDDEN);
+    assert_int_equal(create_inline(b, "echo", 0), TT_EINVALID);
+    assert_int_equal(create_inline(b, "mine", 128 << 10), TT_EINVALID);
 }
 
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test_setup_teardown(the_first_step_is_taken_with_the_write, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_that_waits_says_until_when, setup, teardown),
-        cmocka_unit_test_setup_teardown(its_history_and_its_machine_go_with_the_write, setup,
+        cmocka_unit_test_setup_teardown(first_step_runs_in_create_write, setup, teardown),
+        cmocka_unit_test_setup_teardown(waiting_execution_has_wake_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(write_includes_history_and_state_machine_compare, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(they_stay_as_long_as_their_machine_says, setup, teardown),
-        cmocka_unit_test_setup_teardown(whoever_wants_it_again_takes_its_stop_back, setup,
+        cmocka_unit_test_setup_teardown(ttl_defaults_from_state_machine, setup, teardown),
+        cmocka_unit_test_setup_teardown(redrive_clears_stop, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_manifest_that_does_not_name_its_time_leaves_it, setup,
+        cmocka_unit_test_setup_teardown(update_without_ttl_keeps_ttl, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_the_control_plane_starts_is_left_to_it, setup,
+        cmocka_unit_test_setup_teardown(internal_create_defers_first_step, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(one_with_a_definition_is_held_to_more, setup, teardown),
+        cmocka_unit_test_setup_teardown(inline_definition_has_extra_checks, setup, teardown),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

@@ -46,47 +46,47 @@ enum { GOOD_OPTIONS = 7, GOOD_OBJECTS = 8, GOOD_HEADS = 2 };
 struct resource {
     uint64_t name, option, object; /* name number; indexes into options and objects */
 };
-struct wish {
+struct stack_spec {
     struct resource resources[RESOURCES_MAX + 3]; /* in order; edits add at most three */
     size_t count;
     uint64_t head;                                /* index into heads */
 };
-struct play {
+struct harness {
     struct tt_rng rng;             /* shared by all runs */
     struct store_fixture store;    /* per run */
     struct tt_arena *arena;        /* owned; reset after each run */
     struct tt_admission admission; /* as the user eve */
-    unsigned pared_count;          /* runs that omitted resources */
-    unsigned refused_count;        /* such runs that admission rejected */
+    unsigned trimmed_count;          /* runs that omitted resources */
+    unsigned rejected_count;        /* such runs that admission rejected */
 };
 
-static struct wish any_wish(struct tt_rng *rng)
+static struct stack_spec random_spec(struct tt_rng *rng)
 {
-    struct wish wish = {.count = tt_rng_below(rng, RESOURCES_MAX + 1),
+    struct stack_spec spec = {.count = tt_rng_below(rng, RESOURCES_MAX + 1),
                         .head = tt_rng_below(rng, GOOD_HEADS)};
-    for (size_t i = 0; i < wish.count; i++) {
-        wish.resources[i] =
+    for (size_t i = 0; i < spec.count; i++) {
+        spec.resources[i] =
             (struct resource){i, tt_rng_below(rng, GOOD_OPTIONS), tt_rng_below(rng, GOOD_OBJECTS)};
     }
-    wish.resources[0].object = 0;
-    return wish;
+    spec.resources[0].object = 0;
+    return spec;
 }
 
-static void edit(struct tt_rng *rng, struct wish *wish)
+static void edit(struct tt_rng *rng, struct stack_spec *spec)
 {
-    struct resource *all = wish->resources;
-    size_t at = tt_rng_below(rng, wish->count + 1), behind = wish->count - at;
+    struct resource *all = spec->resources;
+    size_t at = tt_rng_below(rng, spec->count + 1), behind = spec->count - at;
     const struct resource was = all[at];
     uint64_t how = behind > 0 ? tt_rng_below(rng, 6) : tt_rng_below(rng, 2);
     if (how == 0) {
-        wish->head = tt_rng_below(rng, COUNT(heads));
+        spec->head = tt_rng_below(rng, COUNT(heads));
     } else if (how == 1) {
         memmove(&all[at + 1], &all[at], behind * sizeof *all);
         all[at] = (struct resource){.name = tt_rng_below(rng, NAMES)};
-        wish->count++;
+        spec->count++;
     } else if (how == 2) {
         memmove(&all[at], &all[at + 1], (behind - 1) * sizeof *all);
-        wish->count--;
+        spec->count--;
     } else if (how == 3) {
         all[at] = all[0];
         all[0] = was;
@@ -97,24 +97,24 @@ static void edit(struct tt_rng *rng, struct wish *wish)
     }
 }
 
-static struct tt_part part_of(const struct play *play, const struct wish *wish)
+static struct tt_stack_resource stack_resource_of(const struct harness *harness, const struct stack_spec *spec)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
     tt_buf_init(&text, TEXT_MAX);
     tt_buf_printf(&text, "{" STACK ",\"metadata\":{\"name\":\"s\"},\"spec\":{%s\"resources\":[",
-                  heads[wish->head]);
-    for (size_t i = 0; i < wish->count; i++) {
-        const struct resource *resource = &wish->resources[i];
+                  heads[spec->head]);
+    for (size_t i = 0; i < spec->count; i++) {
+        const struct resource *resource = &spec->resources[i];
         tt_buf_printf(&text, "%s{\"name\":\"r%u\"%s,\"object\":%s}", i > 0 ? "," : "",
                       (unsigned)resource->name, options[resource->option],
                       objects[resource->object]);
     }
     tt_buf_c(&text, "]}}");
-    assert_int_equal(tt_json_read(play->arena, tt_buf_view(&text), &doc, NULL), TT_OK);
-    return (struct tt_part){
+    assert_int_equal(tt_json_read(harness->arena, tt_buf_view(&text), &doc, NULL), TT_OK);
+    return (struct tt_stack_resource){
         .object = yyjson_doc_get_root(doc),
-        .kind = tt_kinds_kind(play->admission.kinds, TT_STR(TT_STACK_VERSION), TT_STR("Stack")),
+        .kind = tt_kinds_kind(harness->admission.kinds, TT_STR(TT_STACK_VERSION), TT_STR("Stack")),
         .ref = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), TT_STR("shop"), TT_STR("s")}};
 }
 
@@ -127,98 +127,98 @@ static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *aren
     return true;
 }
 
-static struct tt_stack_world world_of(const struct play *play)
+static struct tt_stack_world world_of(const struct harness *harness)
 {
     static const struct tt_graph nothing;
-    return (struct tt_stack_world){.version = play->admission.version,
-                                   .arena = play->arena,
+    return (struct tt_stack_world){.version = harness->admission.version,
+                                   .arena = harness->arena,
                                    .graph = &nothing,
                                    .text = text_of};
 }
 
 /* Stores the Stack as applied: the controller has created all resources but has not yet recorded
  * their retention. */
-static void bring_up(struct play *play, const struct wish *wish)
+static void store_applied_stack(struct harness *harness, const struct stack_spec *spec)
 {
     TT_AUTO_BUF struct tt_buf text;
     const struct tt_object_create params = {.ns = TT_STR("shop"),
                                             .uid = "00000000-0000-0000-0000-000000000000",
                                             .name_suffix = "xxxxx"};
-    const struct tt_stack_world world = world_of(play);
-    const struct tt_part part = part_of(play, wish);
+    const struct tt_stack_world world = world_of(harness);
+    const struct tt_stack_resource part = stack_resource_of(harness, spec);
     struct tt_issues issues;
-    struct tt_step step;
+    struct tt_stack_change step;
     uint32_t splice;
     tt_buf_init(&text, TEXT_MAX);
-    tt_issues_init(&issues, play->arena);
-    assert_int_equal(tt_step_find(&world, &part, &step, NULL), TT_OK);
-    assert_int_equal(tt_object_adopt(&step.wanted, TT_FIELDS_STRICT, &issues, NULL), TT_OK);
-    assert_int_equal(tt_object_prepare_create(&step.wanted, &params, NULL), TT_OK);
-    assert_int_equal(tt_object_encode(&step.wanted, &text, &splice, NULL), TT_OK);
-    (void)store_fixture_put(&play->store, KEY, text.ptr);
-    for (unsigned i = 0; i < wish->count; i++) {
+    tt_issues_init(&issues, harness->arena);
+    assert_int_equal(tt_stack_change_find(&world, &part, &step, NULL), TT_OK);
+    assert_int_equal(tt_object_adopt(&step.desired, TT_FIELDS_STRICT, &issues, NULL), TT_OK);
+    assert_int_equal(tt_object_prepare_create(&step.desired, &params, NULL), TT_OK);
+    assert_int_equal(tt_object_encode(&step.desired, &text, &splice, NULL), TT_OK);
+    (void)store_fixture_put(&harness->store, KEY, text.ptr);
+    for (unsigned i = 0; i < spec->count; i++) {
         const struct tt_txn_op row = {
             .kind = TT_OP_PUT,
-            .key = tt_str_c(tt_arena_printf(play->arena, "t/" TT_STACK_TABLE "/shop.s.r%u", i)),
+            .key = tt_str_c(tt_arena_printf(harness->arena, "t/" TT_STACK_TABLE "/shop.s.r%u", i)),
             .value = {.codec = TT_CODEC_JSON,
                       .bytes = tt_str_c(tt_arena_printf(
-                          play->arena,
+                          harness->arena,
                           "{\"kind\":\"ConfigMap\",\"group\":\"\",\"resource\":\"configmaps\","
                           "\"namespace\":\"shop\",\"name\":\"r%u\"}",
                           i))}};
-        (void)store_fixture_op(&play->store, &row);
+        (void)store_fixture_op(&harness->store, &row);
     }
 }
 
 /* Returns the first line of a plan, which describes the Stack itself. The result is allocated in
  * the arena. */
-static const char *first_line(const struct play *play, yyjson_mut_val *changes)
+static const char *first_line(const struct harness *harness, yyjson_mut_val *changes)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TEXT_MAX);
     tt_json_mut_write(&text, yyjson_mut_arr_get_first(changes));
-    return tt_arena_strndup(play->arena, text.ptr, text.len);
+    return tt_arena_strndup(harness->arena, text.ptr, text.len);
 }
 
 /* Returns the Stack's line for the full write, which merges, validates and admits all resources. */
-static const char *line_of_whole(struct play *play, const struct tt_part *part)
+static const char *line_of_full_write(struct harness *harness, const struct tt_stack_resource *part)
 {
-    const struct tt_stack_world world = world_of(play);
-    const struct tt_plan_source source = {.kinds = play->admission.kinds, .is_whole = true};
-    struct tt_lines lines = {
-        .source = &source, .doc = tt_json_new(play->arena), .scratch = play->arena};
-    struct tt_step step;
+    const struct tt_stack_world world = world_of(harness);
+    const struct tt_plan_source source = {.kinds = harness->admission.kinds, .is_full = true};
+    struct tt_plan_output lines = {
+        .source = &source, .doc = tt_json_new(harness->arena), .scratch = harness->arena};
+    struct tt_stack_change step;
     struct tt_err cause;
     tt_err_init(&cause);
     lines.changes = yyjson_mut_arr(lines.doc);
-    assert_int_equal(tt_step_find(&world, part, &step, NULL), TT_OK);
-    if (step.kind == TT_STEP_UPDATE &&
-        admission_stack_plugin.on_update(&play->admission, &step.wanted, &step.old, &cause) !=
+    assert_int_equal(tt_stack_change_find(&world, part, &step, NULL), TT_OK);
+    if (step.kind == TT_STACK_UPDATE &&
+        admission_stack_plugin.on_update(&harness->admission, &step.desired, &step.old, &cause) !=
             TT_OK) {
-        step.kind = TT_STEP_REFUSED;
+        step.kind = TT_STACK_REJECTED;
         step.why = tt_err_cause(&cause);
     }
-    assert_int_equal(tt_lines_add_step(&lines, &world, &step, NULL), TT_OK);
-    if (step.kind == TT_STEP_UPDATE) { /* unchecked resources are valid too */
-        assert_int_equal(admission_stack_plugin.on_create(&play->admission, &step.wanted, NULL),
+    assert_int_equal(tt_plan_output_add_change(&lines, &world, &step, NULL), TT_OK);
+    if (step.kind == TT_STACK_UPDATE) { /* unchecked resources are valid too */
+        assert_int_equal(admission_stack_plugin.on_create(&harness->admission, &step.desired, NULL),
                          TT_OK);
     }
-    return first_line(play, lines.changes);
+    return first_line(harness, lines.changes);
 }
 
 static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
 {
-    struct play *play = ctx;
+    struct harness *harness = ctx;
     struct tt_object object = *write->object;
-    int r = admission_stack_edit(&play->admission, &object, write->old, write->edit, err);
-    bool is_pared = yyjson_mut_arr_size(tt_json_mut_get(object.root, "spec.resources")) <
-                    write->edit->graph->part_count;
-    play->pared_count += is_pared;
-    play->refused_count += is_pared && r != TT_OK;
+    int r = admission_stack_edit(&harness->admission, &object, write->old, write->edit, err);
+    bool is_trimmed = yyjson_mut_arr_size(tt_json_mut_get(object.root, "spec.resources")) <
+                    write->edit->graph->resource_count;
+    harness->trimmed_count += is_trimmed;
+    harness->rejected_count += is_trimmed && r != TT_OK;
     return r;
 }
 
-static const char *line_of_plan(struct play *play, const struct tt_part *part)
+static const char *line_of_plan(struct harness *harness, const struct tt_stack_resource *part)
 {
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
@@ -227,74 +227,74 @@ static const char *line_of_plan(struct play *play, const struct tt_part *part)
     tt_buf_char(&text, '[');
     tt_json_write(&text, part->object);
     tt_buf_char(&text, ']');
-    assert_int_equal(tt_json_read(play->arena, tt_buf_view(&text), &doc, NULL), TT_OK);
-    const struct tt_plan_source source = {.version = play->admission.version,
-                                          .kinds = play->admission.kinds,
+    assert_int_equal(tt_json_read(harness->arena, tt_buf_view(&text), &doc, NULL), TT_OK);
+    const struct tt_plan_source source = {.version = harness->admission.version,
+                                          .kinds = harness->admission.kinds,
                                           .ns = TT_STR("shop"),
                                           .objects = yyjson_doc_get_root(doc),
-                                          .is_whole = true,
+                                          .is_full = true,
                                           .text = text_of,
                                           .admit = admit,
-                                          .ctx = play};
-    assert_int_equal(tt_plan_make(&source, tt_json_new(play->arena), &plan, NULL), TT_OK);
-    return first_line(play, yyjson_mut_obj_get(plan, "changes"));
+                                          .ctx = harness};
+    assert_int_equal(tt_plan_create(&source, tt_json_new(harness->arena), &plan, NULL), TT_OK);
+    return first_line(harness, yyjson_mut_obj_get(plan, "changes"));
 }
 
-static void run(struct play *play, const struct tt_kinds *kinds)
+static void run(struct harness *harness, const struct tt_kinds *kinds)
 {
     const struct tt_subject eve = {.kind = TT_SUBJECT_USER, .user = TT_STR("eve")};
-    store_fixture_init(&play->store);
+    store_fixture_init(&harness->store);
     (void)store_fixture_put(
-        &play->store, TT_RBAC_PREFIX "clusterroles//eve",
+        &harness->store, TT_RBAC_PREFIX "clusterroles//eve",
         "{\"kind\":\"ClusterRole\",\"metadata\":{\"name\":\"eve\"},\"rules\":[{\"verbs\":[\"*\"],"
         "\"apiGroups\":[\"*\"],\"resources\":[\"configmaps\",\"stacks\"]}]}");
     (void)store_fixture_put(
-        &play->store, TT_RBAC_PREFIX "clusterrolebindings//eve",
+        &harness->store, TT_RBAC_PREFIX "clusterrolebindings//eve",
         "{\"kind\":\"ClusterRoleBinding\",\"metadata\":{\"name\":\"eve\"},\"roleRef\":{"
         "\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":\"eve\"},"
         "\"subjects\":[{\"kind\":\"User\",\"apiGroup\":\"rbac.authorization.k8s.io\","
         "\"name\":\"eve\"}]}");
-    struct tt_rbac *rbac = rbac_of(&play->store);
-    struct tt_version *empty = tt_store_version(play->store.store);
-    struct wish wish = any_wish(&play->rng);
-    play->admission = (struct tt_admission){
-        .version = empty, .arena = play->arena, .subject = &eve, .rbac = rbac, .kinds = kinds};
-    bring_up(play, &wish);
-    play->admission.version = tt_store_version(play->store.store);
-    for (uint64_t left = tt_rng_below(&play->rng, 4); left > 0; left--) {
-        edit(&play->rng, &wish);
+    struct tt_rbac *rbac = rbac_of(&harness->store);
+    struct tt_version *empty = tt_store_version(harness->store.store);
+    struct stack_spec spec = random_spec(&harness->rng);
+    harness->admission = (struct tt_admission){
+        .version = empty, .arena = harness->arena, .subject = &eve, .rbac = rbac, .kinds = kinds};
+    store_applied_stack(harness, &spec);
+    harness->admission.version = tt_store_version(harness->store.store);
+    for (uint64_t left = tt_rng_below(&harness->rng, 4); left > 0; left--) {
+        edit(&harness->rng, &spec);
     }
-    const struct tt_part part = part_of(play, &wish);
-    assert_string_equal(line_of_plan(play, &part), line_of_whole(play, &part));
-    tt_version_unref(play->admission.version);
+    const struct tt_stack_resource part = stack_resource_of(harness, &spec);
+    assert_string_equal(line_of_plan(harness, &part), line_of_full_write(harness, &part));
+    tt_version_unref(harness->admission.version);
     tt_version_unref(empty);
     tt_rbac_unref(rbac);
-    store_fixture_fini(&play->store);
-    tt_arena_reset(play->arena);
+    store_fixture_fini(&harness->store);
+    tt_arena_reset(harness->arena);
 }
 
-static void a_plan_tells_of_any_edit_what_the_whole_write_comes_to(void **state)
+static void plan_of_any_edit_matches_full_write(void **state)
 {
-    struct play play = {.arena = tt_arena_new(1 << 16, 1 << 26)};
+    struct harness harness = {.arena = tt_arena_new(1 << 16, 1 << 26)};
     struct tt_registry *registry = NULL;
     (void)state;
-    tt_rng_seed(&play.rng, test_seed("stack_edit"));
+    tt_rng_seed(&harness.rng, test_seed("stack_edit"));
     assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
     struct tt_kinds *kinds = tt_registry_get(registry);
     for (unsigned i = 0; i < RUNS; i++) {
-        run(&play, kinds);
+        run(&harness, kinds);
     }
-    assert_true(play.pared_count > RUNS / 10);
-    assert_true(play.refused_count > 0);
+    assert_true(harness.trimmed_count > RUNS / 10);
+    assert_true(harness.rejected_count > 0);
     tt_kinds_unref(kinds);
     tt_registry_free(registry);
-    tt_arena_free(play.arena);
+    tt_arena_free(harness.arena);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_plan_tells_of_any_edit_what_the_whole_write_comes_to),
+        cmocka_unit_test(plan_of_any_edit_matches_full_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,7 +24,7 @@
 #define INNER(more, spec)                                                                          \
     "{\"name\":\"a\"" more ",\"object\":{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":"          \
     "\"Stack\",\"metadata\":{\"name\":\"inner\"},\"spec\":{" spec "}}}"
-#define KEPT(more)                                                                                 \
+#define RESOURCES(more)                                                                                 \
     "\"resources\":[{\"name\":\"b\"" more ",\"object\":" PROVIDER("new", ",\"secrets\":[]") "}]"
 
 /* The user eve may write Providers, Stacks and ClusterRoles, but may not read Secrets. */
@@ -46,28 +46,28 @@ static const struct {
     {"o/infra.tutti.dev/providers//cloud", PROVIDER("cloud", ",\"secrets\":[" SECRET "]")},
 };
 
-struct wish {
+struct test_case {
     const char *resource; /* the Stack's only resource */
     int code;             /* expected result of admission */
 };
-static const struct wish cases[] = {
-#define TAKEN(object) "{\"name\":\"a\",\"adopt\":true,\"object\":" object "}"
-    {TAKEN(PROVIDER("new", ",\"secrets\":[]")), TT_OK},
-    {TAKEN(PROVIDER("new", "")), TT_EFORBIDDEN}, /* could be created later with secrets */
-    {TAKEN(PROVIDER("new", ",\"secrets\":null")), TT_EFORBIDDEN},
-    {TAKEN(PROVIDER("new", ",\"secrets\":[" SECRET "]")), TT_EFORBIDDEN},
-    {TAKEN(PROVIDER("new", ",\"secrets\":\"${parameters.given}\"")), TT_EFORBIDDEN},
-    {TAKEN(PROVIDER("cloud", "")), TT_EFORBIDDEN}, /* already references a Secret */
-    {TAKEN(ROLE("new", ",\"rules\":[]")), TT_OK},
-    {TAKEN(ROLE("new", "")), TT_EFORBIDDEN},
-    {TAKEN(ROLE("strong", "")), TT_EFORBIDDEN}, /* aggregation would grant its rules to viewers */
-    {INNER("", KEPT("")), TT_OK},
+static const struct test_case cases[] = {
+#define ADOPTED(object) "{\"name\":\"a\",\"adopt\":true,\"object\":" object "}"
+    {ADOPTED(PROVIDER("new", ",\"secrets\":[]")), TT_OK},
+    {ADOPTED(PROVIDER("new", "")), TT_EFORBIDDEN}, /* could be created later with secrets */
+    {ADOPTED(PROVIDER("new", ",\"secrets\":null")), TT_EFORBIDDEN},
+    {ADOPTED(PROVIDER("new", ",\"secrets\":[" SECRET "]")), TT_EFORBIDDEN},
+    {ADOPTED(PROVIDER("new", ",\"secrets\":\"${parameters.given}\"")), TT_EFORBIDDEN},
+    {ADOPTED(PROVIDER("cloud", "")), TT_EFORBIDDEN}, /* already references a Secret */
+    {ADOPTED(ROLE("new", ",\"rules\":[]")), TT_OK},
+    {ADOPTED(ROLE("new", "")), TT_EFORBIDDEN},
+    {ADOPTED(ROLE("strong", "")), TT_EFORBIDDEN}, /* aggregation would grant its rules to viewers */
+    {INNER("", RESOURCES("")), TT_OK},
     {INNER("", "\"parameters\":{\"of\":\"others\"}"), TT_EFORBIDDEN},
-    {INNER(",\"adopt\":true", KEPT("")), TT_EFORBIDDEN},
+    {INNER(",\"adopt\":true", RESOURCES("")), TT_EFORBIDDEN},
     {INNER("", "\"resources\":[],\"outputs\":{\"x\":\"${configmap/private:data.y}\"}"),
      TT_EFORBIDDEN},
     {INNER("", "\"parameters\":{\"p\":\"${parameters.given}\"},\"resources\":[]"), TT_OK},
-#undef TAKEN
+#undef ADOPTED
 };
 
 #define GIVEN "[" SECRET "]" /* a parameter that gives a Provider a Secret */
@@ -85,14 +85,14 @@ static const struct {
 };
 
 /* Expected results of deleting the Stack. */
-static const struct wish deletions[] = {
-    {INNER("", KEPT("")), TT_OK},
-    {INNER("", KEPT(",\"protect\":true")), TT_EFORBIDDEN},
-    {INNER(",\"deletionPolicy\":\"Retain\"", KEPT(",\"protect\":true")), TT_OK},
+static const struct test_case deletions[] = {
+    {INNER("", RESOURCES("")), TT_OK},
+    {INNER("", RESOURCES(",\"protect\":true")), TT_EFORBIDDEN},
+    {INNER(",\"deletionPolicy\":\"Retain\"", RESOURCES(",\"protect\":true")), TT_OK},
 };
 
 /* Asserts that creating or deleting a Stack with this spec returns `code`. */
-static void judge(struct tt_admission *admission, const char *spec, bool is_deletion, int code)
+static void check_admission(struct tt_admission *admission, const char *spec, bool is_deletion, int code)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 24);
     struct tt_issues causes;
@@ -117,17 +117,17 @@ static void judge(struct tt_admission *admission, const char *spec, bool is_dele
     }
 }
 
-static void judge_all(struct tt_admission *admission, const struct wish *wishes, size_t count,
+static void check_cases(struct tt_admission *admission, const struct test_case *list, size_t count,
                       bool is_deletion)
 {
     for (size_t i = 0; i < count; i++) {
         TT_AUTO_FREE char *spec = tt_xasprintf(
-            "\"parameters\":{\"given\":" GIVEN "},\"resources\":[%s]", wishes[i].resource);
-        judge(admission, spec, is_deletion, wishes[i].code);
+            "\"parameters\":{\"given\":" GIVEN "},\"resources\":[%s]", list[i].resource);
+        check_admission(admission, spec, is_deletion, list[i].code);
     }
 }
 
-static void what_will_be_there_is_judged(void **state)
+static void admission_checks_resulting_objects(void **state)
 {
     struct store_fixture fixture;
     struct tt_registry *registry = NULL;
@@ -143,13 +143,13 @@ static void what_will_be_there_is_judged(void **state)
     const struct tt_subject eve = {.kind = TT_SUBJECT_USER, .user = TT_STR("eve")};
     struct tt_admission admission = {
         .version = version, .subject = &eve, .rbac = rbac, .kinds = kinds};
-    judge_all(&admission, cases, sizeof cases / sizeof cases[0], false);
-    judge_all(&admission, deletions, sizeof deletions / sizeof deletions[0], true);
+    check_cases(&admission, cases, sizeof cases / sizeof cases[0], false);
+    check_cases(&admission, deletions, sizeof deletions / sizeof deletions[0], true);
     for (size_t i = 0; i < sizeof empty / sizeof empty[0]; i++) {
         TT_AUTO_FREE char *spec =
             tt_xasprintf("\"parameters\":{\"given\":%s},\"resources\":[],\"outputs\":{%s}",
                          empty[i].given, empty[i].outputs);
-        judge(&admission, spec, false, empty[i].code);
+        check_admission(&admission, spec, false, empty[i].code);
     }
     tt_version_unref(version);
     tt_rbac_unref(rbac);
@@ -160,6 +160,6 @@ static void what_will_be_there_is_judged(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(what_will_be_there_is_judged)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(admission_checks_resulting_objects)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

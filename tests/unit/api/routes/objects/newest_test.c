@@ -32,7 +32,7 @@ static void assert_order(struct tt_store *store, uint64_t until, unsigned newest
     tt_version_unref(version);
 }
 
-static void what_was_created_last_comes_first(void **state)
+static void newest_key_comes_first(void **state)
 {
     struct tt_store *store = tt_store_new();
     char text[16];
@@ -54,7 +54,7 @@ static void what_was_created_last_comes_first(void **state)
 
 /* A client that filters a large list must continue with another request, so other requests are not
  * starved. */
-static void there_are_no_more_than_a_request_should_read(void **state)
+static void items_per_request_are_limited(void **state)
 {
     enum { COUNT = API_NEWEST_MAX + 500 };
     struct tt_store *store = tt_store_new();
@@ -73,10 +73,10 @@ static void there_are_no_more_than_a_request_should_read(void **state)
     uint64_t revision = tt_version_revision(version);
     for (unsigned i = 0; i < API_NEWEST_MAX; i++) {
         assert_int_equal(api_newest_next(all)->create_revision, revision - i);
-        assert_false(api_newest_is_over(all));
+        assert_false(api_newest_is_over_limit(all));
     }
     assert_int_equal(api_newest_next(all)->create_revision, revision - API_NEWEST_MAX);
-    assert_true(api_newest_is_over(all));
+    assert_true(api_newest_is_over_limit(all));
     assert_null(api_newest_next(all));
     api_newest_free(all);
     tt_scan_free(scan);
@@ -87,8 +87,8 @@ static void there_are_no_more_than_a_request_should_read(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_created_last_comes_first),
-        cmocka_unit_test(there_are_no_more_than_a_request_should_read),
+        cmocka_unit_test(newest_key_comes_first),
+        cmocka_unit_test(items_per_request_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void the_head_counts_what_is_managed(void **state)
+static void header_counts_managed_instances(void **state)
 {
     struct terraform_head head;
     struct tt_str text =
@@ -39,7 +39,7 @@ static void the_head_counts_what_is_managed(void **state)
     assert_true(tt_str_eq_c(head.version, "1.11.4"));
 }
 
-static void what_opentofu_has_encrypted_is_a_state(void **state)
+static void encrypted_opentofu_state_is_accepted(void **state)
 {
     struct terraform_head head;
     struct tt_str text =
@@ -50,7 +50,7 @@ static void what_opentofu_has_encrypted_is_a_state(void **state)
     assert_int_equal(head.resource_count, -1);
 }
 
-static void what_is_no_state_is_refused(void **state)
+static void invalid_state_is_rejected(void **state)
 {
     static const char *const texts[] = {
         "", "[]", "{}", "{\"serial\":1}", "{\"version\":4", "{\"version\":4}x"};
@@ -62,10 +62,10 @@ static void what_is_no_state_is_refused(void **state)
 }
 
 /* Uses repetitive lines, as real resources have, up to the API's size limit. */
-static void a_large_state_comes_back_as_it_was(void **state)
+static void large_state_round_trips(void **state)
 {
     TT_AUTO_BUF struct tt_buf text;
-    struct tt_str packed, back;
+    struct tt_str packed, unpacked;
     tt_buf_init(&text, TT_API_TERRAFORM_SIZE_MAX);
     for (uint64_t i = 0; text.len < TT_API_TERRAFORM_SIZE_MAX - 100; i++) {
         tt_buf_printf(&text, "{\"mode\":\"managed\",\"type\":\"server\",\"id\":\"%llu\"},\n",
@@ -73,11 +73,11 @@ static void a_large_state_comes_back_as_it_was(void **state)
     }
     assert_int_equal(terraform_pack(*state, tt_buf_view(&text), &packed, NULL), TT_OK);
     assert_true(packed.len < TERRAFORM_PACKED_SIZE_MAX);
-    assert_int_equal(terraform_unpack(*state, packed, &back, NULL), TT_OK);
-    assert_true(tt_str_eq(back, tt_buf_view(&text)));
+    assert_int_equal(terraform_unpack(*state, packed, &unpacked, NULL), TT_OK);
+    assert_true(tt_str_eq(unpacked, tt_buf_view(&text)));
 }
 
-static void what_does_not_pack_is_refused(void **state)
+static void incompressible_state_is_rejected(void **state)
 {
     static char noise[2 << 20];
     struct tt_rng rng;
@@ -88,26 +88,26 @@ static void what_does_not_pack_is_refused(void **state)
                      TT_ETOOLARGE);
 }
 
-static void what_was_damaged_does_not_unpack(void **state)
+static void corrupt_data_does_not_unpack(void **state)
 {
-    struct tt_str packed, back;
+    struct tt_str packed, unpacked;
     assert_int_equal(terraform_pack(*state, TT_STR("{\"version\":4,\"serial\":1}"), &packed, NULL),
                      TT_OK);
-    assert_int_equal(terraform_unpack(*state, tt_str_skip(packed, 4), &back, NULL), TT_ECORRUPT);
-    assert_int_equal(terraform_unpack(*state, tt_str_head(packed, 8), &back, NULL), TT_ECORRUPT);
-    assert_int_equal(terraform_unpack(*state, TT_STR("no base64!"), &back, NULL), TT_ECORRUPT);
-    assert_int_equal(terraform_unpack(*state, TT_STR(""), &back, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, tt_str_skip(packed, 4), &unpacked, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, tt_str_head(packed, 8), &unpacked, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, TT_STR("no base64!"), &unpacked, NULL), TT_ECORRUPT);
+    assert_int_equal(terraform_unpack(*state, TT_STR(""), &unpacked, NULL), TT_ECORRUPT);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_head_counts_what_is_managed, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_opentofu_has_encrypted_is_a_state, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_no_state_is_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_large_state_comes_back_as_it_was, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_does_not_pack_is_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_was_damaged_does_not_unpack, setup, teardown),
+        cmocka_unit_test_setup_teardown(header_counts_managed_instances, setup, teardown),
+        cmocka_unit_test_setup_teardown(encrypted_opentofu_state_is_accepted, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_state_is_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(large_state_round_trips, setup, teardown),
+        cmocka_unit_test_setup_teardown(incompressible_state_is_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(corrupt_data_does_not_unpack, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,11 +15,11 @@
 enum { FILE_MAX = 1 << 20, SEED = 7 };
 
 struct fixture {
-    struct tt_event_book *book;
+    struct tt_event_aggregator *aggregator;
     const struct tt_event *taken;
 };
 
-static void note(struct fixture *f, struct tt_str text, uint64_t at_ms)
+static void record(struct fixture *f, struct tt_str text, uint64_t at_ms)
 {
     struct tt_str object;
     struct tt_str reason;
@@ -29,7 +29,7 @@ static void note(struct fixture *f, struct tt_str text, uint64_t at_ms)
     bool warning = tt_str_starts(reason, TT_STR("!"));
     reason = tt_str_skip(reason, warning ? 1 : 0);
     (void)snprintf(name, sizeof name, "%.*s", TT_STR_ARG(reason));
-    const struct tt_event_note what = {.api_version = TT_STR("v1"),
+    const struct tt_event_occurrence what = {.api_version = TT_STR("v1"),
                                        .kind = TT_STR("Pod"),
                                        .ns = TT_STR("shop"),
                                        .name = object,
@@ -38,13 +38,13 @@ static void note(struct fixture *f, struct tt_str text, uint64_t at_ms)
                                        .warning = warning,
                                        .reason = name,
                                        .message = text};
-    tt_event_book_note(f->book, &what, at_ms);
+    tt_event_aggregator_record(f->aggregator, &what, at_ms);
 }
 
 static void take(struct fixture *f, struct tt_str expected)
 {
     char text[256] = "";
-    const struct tt_event *event = tt_event_book_take(f->book);
+    const struct tt_event *event = tt_event_aggregator_take(f->aggregator);
     if (event != NULL) {
         (void)snprintf(text, sizeof text, "%s %.*s %.*s %.*s %llu %llu-%llu %.*s",
                        event->exists ? "old" : "new", TT_STR_ARG(event->object_name),
@@ -53,17 +53,17 @@ static void take(struct fixture *f, struct tt_str expected)
                        (unsigned long long)event->last_ms, TT_STR_ARG(event->message));
         f->taken = event;
     }
-    TT_AUTO_FREE char *wanted = tt_str_xdup(expected);
-    assert_string_equal(text, wanted);
+    TT_AUTO_FREE char *expected_text = tt_str_xdup(expected);
+    assert_string_equal(text, expected_text);
 }
 
 static void settle(struct fixture *f, struct tt_str outcome)
 {
     assert_non_null(f->taken);
-    tt_event_book_settle(f->book, f->taken,
+    tt_event_aggregator_complete(f->aggregator, f->taken,
                          tt_str_eq_c(outcome, "written") ? TT_EVENT_WRITTEN
-                         : tt_str_eq_c(outcome, "gone")  ? TT_EVENT_GONE
-                         : tt_str_eq_c(outcome, "later") ? TT_EVENT_LATER
+                         : tt_str_eq_c(outcome, "gone")  ? TT_EVENT_NOT_FOUND
+                         : tt_str_eq_c(outcome, "later") ? TT_EVENT_RETRY
                                                          : TT_EVENT_DROPPED);
     f->taken = NULL;
 }
@@ -72,8 +72,8 @@ static int64_t drain(struct fixture *f)
 {
     int64_t count = 0;
     const struct tt_event *event;
-    while ((event = tt_event_book_take(f->book)) != NULL) {
-        tt_event_book_settle(f->book, event, TT_EVENT_WRITTEN);
+    while ((event = tt_event_aggregator_take(f->aggregator)) != NULL) {
+        tt_event_aggregator_complete(f->aggregator, event, TT_EVENT_WRITTEN);
         count++;
     }
     return count;
@@ -85,7 +85,7 @@ static void many_objects(struct fixture *f, yyjson_val *step, uint64_t at_ms)
     for (int64_t i = 0; i < tt_json_get_i64(step, "objects", 0); i++) {
         char text[64];
         int size = snprintf(text, sizeof text, "object-%lld Created it", (long long)(first + i));
-        note(f, tt_str(text, (size_t)size), at_ms);
+        record(f, tt_str(text, (size_t)size), at_ms);
         if (yyjson_is_true(yyjson_obj_get(step, "drained"))) {
             assert_int_equal(drain(f), 1);
         }
@@ -98,11 +98,11 @@ static void run_step(struct fixture *f, yyjson_val *step)
     int64_t times = tt_json_get_i64(step, "times", 1);
     if (yyjson_obj_get(step, "note") != NULL) {
         for (int64_t i = 0; i < times; i++) {
-            note(f, tt_json_get_str(step, "note"), at_ms);
+            record(f, tt_json_get_str(step, "note"), at_ms);
         }
     } else if (yyjson_obj_get(step, "chatter") != NULL) { /* each one is written */
         for (int64_t i = 0; i < times; i++) {
-            note(f, tt_json_get_str(step, "chatter"), at_ms);
+            record(f, tt_json_get_str(step, "chatter"), at_ms);
             assert_int_equal(drain(f), 1);
         }
     } else if (yyjson_obj_get(step, "take") != NULL) {
@@ -118,8 +118,8 @@ static void run_step(struct fixture *f, yyjson_val *step)
 
 static void run_case(yyjson_val *golden)
 {
-    TT_AUTO(tt_event_book) book = tt_event_book_new(TT_STR("n1"), SEED);
-    struct fixture f = {.book = book};
+    TT_AUTO(tt_event_aggregator) aggregator = tt_event_aggregator_new(TT_STR("n1"), SEED);
+    struct fixture f = {.aggregator = aggregator};
     size_t i;
     size_t n;
     yyjson_val *step;
@@ -129,10 +129,10 @@ static void run_case(yyjson_val *golden)
         run_step(&f, step);
     }
     char text[128];
-    struct tt_event_stats stats = tt_event_book_stats(book);
+    struct tt_event_stats stats = tt_event_aggregator_stats(aggregator);
     (void)snprintf(text, sizeof text, "written %llu dropped %llu quieted %llu",
                    (unsigned long long)stats.written, (unsigned long long)stats.dropped,
-                   (unsigned long long)stats.quieted);
+                   (unsigned long long)stats.throttled);
     assert_string_equal(text, yyjson_get_str(yyjson_obj_get(golden, "stats")));
 }
 
@@ -154,11 +154,11 @@ static void golden_cases(void **state)
     tt_buf_fini(&text);
 }
 
-static void an_event_is_written_as_kubernetes_has_it(void **state)
+static void event_json_matches_kubernetes(void **state)
 {
     (void)state;
-    TT_AUTO(tt_event_book) book = tt_event_book_new(TT_STR("n1"), SEED);
-    const struct tt_event_note what = {.api_version = TT_STR("v1"),
+    TT_AUTO(tt_event_aggregator) aggregator = tt_event_aggregator_new(TT_STR("n1"), SEED);
+    const struct tt_event_occurrence what = {.api_version = TT_STR("v1"),
                                        .kind = TT_STR("Pod"),
                                        .ns = TT_STR("shop"),
                                        .name = TT_STR("web-1"),
@@ -167,11 +167,11 @@ static void an_event_is_written_as_kubernetes_has_it(void **state)
                                        .component = "tutti-agent",
                                        .reason = "Started",
                                        .message = TT_STR("line 1\nline \"2\"")};
-    tt_event_book_note(book, &what, 1700000000000);
-    const struct tt_event *event = tt_event_book_take(book);
+    tt_event_aggregator_record(aggregator, &what, 1700000000000);
+    const struct tt_event *event = tt_event_aggregator_take(aggregator);
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, 4096);
-    tt_event_write(book, event, &text);
+    tt_event_write(aggregator, event, &text);
     char expected[1024];
     (void)snprintf(
         expected, sizeof expected,
@@ -188,40 +188,40 @@ static void an_event_is_written_as_kubernetes_has_it(void **state)
     tt_buf_reset(&text);
     tt_event_write_patch(event, &text);
     assert_string_equal(text.ptr, "{\"lastTimestamp\":\"2023-11-14T22:13:20Z\",\"count\":1}");
-    tt_event_book_settle(book, event, TT_EVENT_WRITTEN);
+    tt_event_aggregator_complete(aggregator, event, TT_EVENT_WRITTEN);
 }
 
-static void long_names_and_messages_are_cut(void **state)
+static void long_names_and_messages_are_truncated(void **state)
 {
     (void)state;
-    TT_AUTO(tt_event_book) book = tt_event_book_new(TT_STR(""), SEED);
+    TT_AUTO(tt_event_aggregator) aggregator = tt_event_aggregator_new(TT_STR(""), SEED);
     char name[254];
     char message[3000];
     memset(name, 'n', sizeof name);
     for (size_t i = 0; i < sizeof message; i++) {
         message[i] = i % 2 == 0 ? '\xc3' : '\xa9'; /* two-byte characters */
     }
-    const struct tt_event_note what = {.api_version = TT_STR("v1"),
+    const struct tt_event_occurrence what = {.api_version = TT_STR("v1"),
                                        .kind = TT_STR("Node"),
                                        .name = tt_str(name, 253),
                                        .component = "tester",
                                        .reason = "Long",
                                        .message = tt_str(message + 1, sizeof message - 1)};
-    tt_event_book_note(book, &what, 1);
-    const struct tt_event *event = tt_event_book_take(book);
+    tt_event_aggregator_record(aggregator, &what, 1);
+    const struct tt_event *event = tt_event_aggregator_take(aggregator);
     assert_int_equal(strlen(event->name), TT_EVENT_NAME_SIZE - 1);
     assert_int_equal(event->message.len, TT_EVENT_MESSAGE_MAX - 1); /* no split character */
     assert_true(tt_str_eq_c(event->ns, "default"));
-    tt_event_book_settle(book, event, TT_EVENT_DROPPED);
-    assert_int_equal(tt_event_book_stats(book).dropped, 1);
+    tt_event_aggregator_complete(aggregator, event, TT_EVENT_DROPPED);
+    assert_int_equal(tt_event_aggregator_stats(aggregator).dropped, 1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(golden_cases),
-        cmocka_unit_test(an_event_is_written_as_kubernetes_has_it),
-        cmocka_unit_test(long_names_and_messages_are_cut),
+        cmocka_unit_test(event_json_matches_kubernetes),
+        cmocka_unit_test(long_names_and_messages_are_truncated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,19 +69,19 @@ static const struct {
      "securityContext.runAsNonRoot=true)"},
 };
 
-static void assert_findings(const char *pod, enum tt_pod_security level, const char *wanted)
+static void assert_findings(const char *pod, enum tt_pod_security level, const char *expected)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 20);
     TT_AUTO_BUF struct tt_buf found;
     yyjson_mut_doc *doc = NULL;
     tt_buf_init(&found, 1 << 16);
     assert_int_equal(
-        tt_json_parse(arena, tt_str_c(pod), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), TT_OK);
+        tt_json_parse(arena, tt_str_c(pod), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), TT_OK);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
     tt_pod_security_check(level, yyjson_mut_obj_get(root, "metadata"),
                           yyjson_mut_obj_get(root, "spec"), &found);
     tt_buf_char(&found, '\0');
-    assert_string_equal(found.ptr, wanted != NULL ? wanted : "");
+    assert_string_equal(found.ptr, expected != NULL ? expected : "");
 }
 
 static void each_level_forbids_what_it_should(void **state)
@@ -96,7 +96,7 @@ static void each_level_forbids_what_it_should(void **state)
 
 /* A long value must not overflow the findings buffer, because a pod with no findings is
  * admitted. */
-static void a_long_value_hides_nothing(void **state)
+static void long_value_does_not_hide_findings(void **state)
 {
     char value[9000];
     (void)state;
@@ -110,7 +110,7 @@ static void a_long_value_hides_nothing(void **state)
                     "securityContext.seLinuxOptions.type to ...)");
 }
 
-static void a_level_that_nobody_knows_is_the_strictest(void **state)
+static void unknown_level_is_restricted(void **state)
 {
     (void)state;
     assert_int_equal(tt_pod_security_level(TT_STR("")), TT_POD_PRIVILEGED);
@@ -123,8 +123,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_level_forbids_what_it_should),
-        cmocka_unit_test(a_long_value_hides_nothing),
-        cmocka_unit_test(a_level_that_nobody_knows_is_the_strictest),
+        cmocka_unit_test(long_value_does_not_hide_findings),
+        cmocka_unit_test(unknown_level_is_restricted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@ static struct tt_str pod_of(struct fixture *f, yyjson_mut_val *golden)
             f->arena,
             TT_STR("{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"p\"},"
                    "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}"),
-            TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+            TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err),
         TT_OK);
     yyjson_mut_val *pod = yyjson_mut_doc_get_root(doc);
     put_all(doc, tt_json_mut_get(pod, "metadata"), tt_json_mut_get(golden, "metadata"));
@@ -58,24 +58,24 @@ static yyjson_mut_val *cases(struct fixture *f, const char *list)
     yyjson_mut_doc *doc = NULL;
     assert_int_equal(tt_file_read("tests/golden/kinds/pods.json", 1 << 20, &file, &f->err), TT_OK);
     assert_int_equal(
-        tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &f->err),
+        tt_json_parse(f->arena, tt_buf_view(&file), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &f->err),
         TT_OK);
     tt_buf_fini(&file);
     return tt_json_mut_get(yyjson_mut_doc_get_root(doc), list);
 }
 
-static bool is_told(const struct tt_issues *issues, struct tt_str field, struct tt_str says)
+static bool has_issue(const struct tt_issues *issues, struct tt_str field, struct tt_str message)
 {
     for (size_t i = 0; i < issues->count; i++) {
         if (tt_str_eq(issues->items[i].field, field) &&
-            tt_str_find_str(issues->items[i].message, says) >= 0) {
+            tt_str_find_str(issues->items[i].message, message) >= 0) {
             return true;
         }
     }
     return false;
 }
 
-static void invalid_pods_are_refused_with_field_and_reason(void **state)
+static void invalid_pods_are_rejected_with_field_and_reason(void **state)
 {
     struct fixture *f = *state;
     yyjson_mut_val *golden, *list = cases(f, "refused");
@@ -84,7 +84,7 @@ static void invalid_pods_are_refused_with_field_and_reason(void **state)
     yyjson_mut_arr_foreach(list, i, n, golden)
     {
         int r = create(f, pod_of(f, golden));
-        if (r != TT_EINVALID || !is_told(&f->issues, tt_json_mut_get_str(golden, "field"),
+        if (r != TT_EINVALID || !has_issue(&f->issues, tt_json_mut_get_str(golden, "field"),
                                          tt_json_mut_get_str(golden, "says"))) {
             print_error("%.*s: %s\n", TT_STR_ARG(tt_json_mut_get_str(golden, "what")),
                         r == TT_OK ? "accepted" : tt_err_cause(&f->err));
@@ -114,7 +114,7 @@ static void valid_pods_are_accepted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(invalid_pods_are_refused_with_field_and_reason, setup,
+        cmocka_unit_test_setup_teardown(invalid_pods_are_rejected_with_field_and_reason, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(valid_pods_are_accepted, setup, teardown),
     };

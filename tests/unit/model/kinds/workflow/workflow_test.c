@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-static void a_version_or_an_alias_stands_behind_the_name(void **state)
+static void version_or_alias_suffix_is_parsed(void **state)
 {
     static const struct {
         const char *text, *title;
@@ -24,14 +24,14 @@ static void a_version_or_an_alias_stands_behind_the_name(void **state)
     };
     (void)state; /* no fixture */
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        const struct tt_workflow_choice choice = tt_workflow_choice(tt_str_c(rows[i].text));
+        const struct tt_workflow_target choice = tt_workflow_target(tt_str_c(rows[i].text));
         assert_true(tt_str_eq_c(choice.title, rows[i].title));
         assert_true(tt_str_eq_c(choice.alias, rows[i].alias));
         assert_int_equal(choice.version, rows[i].version);
     }
 }
 
-static void an_alias_is_no_number(void **state)
+static void alias_cannot_be_a_number(void **state)
 {
     static const char *const good[] = {"a", "1a", "A_b-c.d", "-", "."};
     static const char *const bad[] = {"", "123", "a b", "a:b", "ä", "a&b", "a/b"};
@@ -45,7 +45,7 @@ static void an_alias_is_no_number(void **state)
 }
 
 /* The aliases of the state machines "a.b" and "a" share a namespace. */
-static void no_two_aliases_have_one_name(void **state)
+static void alias_object_names_are_unique(void **state)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 12, 1 << 16);
     struct tt_str one = tt_workflow_alias_name(arena, TT_STR("a.b"), TT_STR("c"));
@@ -59,9 +59,9 @@ static void no_two_aliases_have_one_name(void **state)
 int main(void)
 {
     const struct CMUnitTest cases[] = {
-        cmocka_unit_test(a_version_or_an_alias_stands_behind_the_name),
-        cmocka_unit_test(an_alias_is_no_number),
-        cmocka_unit_test(no_two_aliases_have_one_name),
+        cmocka_unit_test(version_or_alias_suffix_is_parsed),
+        cmocka_unit_test(alias_cannot_be_a_number),
+        cmocka_unit_test(alias_object_names_are_unique),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);
 }

@@ -13,7 +13,7 @@ struct servers {
     struct world *world;             /* owned */
 };
 
-static void tell_status(struct tt_cluster *base, struct tt_cluster_status *ret_status)
+static void get_status(struct tt_cluster *base, struct tt_cluster_status *ret_status)
 {
     *ret_status = TT_CONTAINER_OF(base, struct servers, base)->status;
 }
@@ -28,7 +28,7 @@ static void add_server(struct servers *servers, const char *api_address)
 static int setup(void **state)
 {
     struct servers *servers = TT_NEW(struct servers);
-    servers->base.status = tell_status;
+    servers->base.status = get_status;
     servers->status.self_id = 1;
     servers->world = world_new();
     world_add(servers->world, tt_api_service_controller_new(&servers->base));
@@ -59,7 +59,7 @@ static void assert_member(struct world *world, struct tt_object_ref ref, const c
     tt_pass_free(pass);
 }
 
-static void it_has_its_address_and_the_servers(void **state)
+static void service_has_its_cluster_ip_and_the_servers(void **state)
 {
     struct servers *servers = *state;
     struct world *world = servers->world;
@@ -78,7 +78,7 @@ static void it_has_its_address_and_the_servers(void **state)
                   "[{\"name\":\"https\",\"port\":6443,\"protocol\":\"TCP\"}]");
 }
 
-static void it_comes_back_and_follows_the_members(void **state)
+static void service_is_recreated_and_tracks_members(void **state)
 {
     struct servers *servers = *state;
     struct world *world = servers->world;
@@ -96,7 +96,7 @@ static void it_comes_back_and_follows_the_members(void **state)
 }
 
 /* Loopback addresses are not valid endpoints, so a single-machine cluster has only the Service. */
-static void servers_that_only_their_machine_reaches_are_no_endpoints(void **state)
+static void loopback_servers_are_not_endpoints(void **state)
 {
     struct servers *servers = *state;
     struct world *world = servers->world;
@@ -116,9 +116,9 @@ static void servers_that_only_their_machine_reaches_are_no_endpoints(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(it_has_its_address_and_the_servers, setup, teardown),
-        cmocka_unit_test_setup_teardown(it_comes_back_and_follows_the_members, setup, teardown),
-        cmocka_unit_test_setup_teardown(servers_that_only_their_machine_reaches_are_no_endpoints,
+        cmocka_unit_test_setup_teardown(service_has_its_cluster_ip_and_the_servers, setup, teardown),
+        cmocka_unit_test_setup_teardown(service_is_recreated_and_tracks_members, setup, teardown),
+        cmocka_unit_test_setup_teardown(loopback_servers_are_not_endpoints,
                                         setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -89,7 +89,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void it_leads_to_the_pods_with_all_labels(void **state)
+static void service_routes_to_pods_matching_all_labels(void **state)
 {
     struct world *world = *state;
     add_pod(world, "a", "front", 8080, "10.244.0.2");
@@ -107,24 +107,24 @@ static void it_leads_to_the_pods_with_all_labels(void **state)
     assert_slices(world, "10.244.0.2:8080 ready, 10.244.1.4:8080 ready, ");
 }
 
-static void stop_answering(struct tt_object *pod)
+static void set_not_ready(struct tt_object *pod)
 {
     yyjson_mut_val *not_ready =
         TT_JSON_BUILD(pod->doc, "[{type: %, status: %}]", TT_IN("Ready"), TT_IN("False"));
     assert_true(tt_json_set(pod->doc, pod->root, "status.conditions", not_ready));
 }
 
-static void a_pod_that_is_not_ready_is_told_and_not_used(void **state)
+static void unready_pod_is_listed_as_not_ready(void **state)
 {
     struct world *world = *state;
     add_pod(world, "a", "front", 8080, "10.244.0.2");
     world_settle(world);
-    world_edit(world, world_ref("", "pods", "default", "a"), stop_answering);
+    world_edit(world, world_ref("", "pods", "default", "a"), set_not_ready);
     world_settle(world);
     assert_slices(world, "10.244.0.2:8080 not, ");
 }
 
-static void pods_with_other_numbers_have_a_slice_of_their_own(void **state)
+static void pods_with_other_ports_get_a_separate_slice(void **state)
 {
     struct world *world = *state;
     add_pod(world, "a", "front", 8080, "10.244.0.2");
@@ -141,7 +141,7 @@ static void select_others(struct tt_object *service)
     assert_true(tt_json_set_str(service->doc, service->root, "spec.selector.tier", TT_STR("back")));
 }
 
-static void a_changed_selector_counts_at_once(void **state)
+static void selector_change_applies_immediately(void **state)
 {
     struct world *world = *state;
     add_pod(world, "a", "front", 8080, "10.244.0.2");
@@ -158,7 +158,7 @@ static void select_db(struct tt_object *service)
 }
 
 /* The Endpoints have an owner that is not a Service, like those that operators write. */
-static void endpoints_that_others_write_count_until_there_is_a_selector(void **state)
+static void manual_endpoints_apply_until_a_selector_is_set(void **state)
 {
     struct world *world = *state;
     const struct tt_object_ref ref = world_ref("", "services", "default", "db");
@@ -184,13 +184,13 @@ static void endpoints_that_others_write_count_until_there_is_a_selector(void **s
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(it_leads_to_the_pods_with_all_labels, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_that_is_not_ready_is_told_and_not_used, setup,
+        cmocka_unit_test_setup_teardown(service_routes_to_pods_matching_all_labels, setup, teardown),
+        cmocka_unit_test_setup_teardown(unready_pod_is_listed_as_not_ready, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(pods_with_other_numbers_have_a_slice_of_their_own, setup,
+        cmocka_unit_test_setup_teardown(pods_with_other_ports_get_a_separate_slice, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_changed_selector_counts_at_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(endpoints_that_others_write_count_until_there_is_a_selector,
+        cmocka_unit_test_setup_teardown(selector_change_applies_immediately, setup, teardown),
+        cmocka_unit_test_setup_teardown(manual_endpoints_apply_until_a_selector_is_set,
                                         setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

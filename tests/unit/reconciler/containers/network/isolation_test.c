@@ -174,7 +174,7 @@ static void check_case(yyjson_val *one)
     assert_int_equal(teardown(&world), 0);
 }
 
-static void policies_amount_to_addresses(void **state)
+static void policies_resolve_to_addresses(void **state)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 16, 1 << 24);
     TT_AUTO_BUF struct tt_buf file = {0};
@@ -212,19 +212,19 @@ static void join_team(struct tt_object *ns)
     assert_true(tt_json_set_str(ns->doc, ns->root, "metadata.labels.team", TT_STR("a")));
 }
 
-static void be_a_web_server(struct tt_object *pod)
+static void label_as_web(struct tt_object *pod)
 {
     assert_true(tt_json_set_str(pod->doc, pod->root, "metadata.labels.app", TT_STR("web")));
 }
 
-static void be_ready(struct tt_object *pod)
+static void set_ready(struct tt_object *pod)
 {
     yyjson_mut_val *ready =
         TT_JSON_BUILD(pod->doc, "[{type: %, status: %}]", TT_IN("Ready"), TT_IN("True"));
     assert_true(tt_json_set(pod->doc, pod->root, "status.conditions", ready));
 }
 
-static void what_others_become_counts_at_once(void **state)
+static void label_changes_apply_immediately(void **state)
 {
     struct world *world = *state;
     world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
@@ -236,7 +236,7 @@ static void what_others_become_counts_at_once(void **state)
     world_settle(world);
     assert_isolation(world, "db 10.244.0.2 ingress 0 egress \n"
                             "friends ingress 10.244.1.2 All 0-0\n");
-    world_edit(world, world_ref("", "pods", "default", "db"), be_a_web_server);
+    world_edit(world, world_ref("", "pods", "default", "db"), label_as_web);
     world_settle(world);
     assert_isolation(world, "db 10.244.0.2 ingress  egress \n"
                             "friends ingress 10.244.1.2 All 0-0\n");
@@ -259,17 +259,17 @@ static void without_policies_nothing_is_isolated(void **state)
     assert_isolation(world, "none\n");
 }
 
-static void pods_that_become_ready_cost_no_plan(void **state)
+static void readiness_change_causes_no_reconcile(void **state)
 {
     struct world *world = *state;
     world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
     add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
     world_settle(world);
-    world_edit(world, world_ref("", "pods", "default", "db"), be_ready);
+    world_edit(world, world_ref("", "pods", "default", "db"), set_ready);
     assert_false(world_step(world, 0));
 }
 
-static void want_too_many_values(struct tt_object *policy)
+static void set_oversized_selector(struct tt_object *policy)
 {
     yyjson_mut_val *selector =
         TT_JSON_BUILD(policy->doc, "{matchExpressions: [{key: %, operator: %, values: []}]}",
@@ -281,12 +281,12 @@ static void want_too_many_values(struct tt_object *policy)
     assert_true(tt_json_set(policy->doc, policy->root, "spec.podSelector", selector));
 }
 
-static void a_policy_that_cannot_be_read_closes(void **state)
+static void unreadable_policy_fails_closed(void **state)
 {
     struct world *world = *state;
     world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
     world_edit(world, world_ref("networking.k8s.io", "networkpolicies", "default", "friends"),
-               want_too_many_values);
+               set_oversized_selector);
     add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
     world_settle(world);
     assert_isolation(world, ""); /* the object exists but lists no pods */
@@ -295,11 +295,11 @@ static void a_policy_that_cannot_be_read_closes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(policies_amount_to_addresses),
-        cmocka_unit_test_setup_teardown(what_others_become_counts_at_once, setup, teardown),
+        cmocka_unit_test(policies_resolve_to_addresses),
+        cmocka_unit_test_setup_teardown(label_changes_apply_immediately, setup, teardown),
         cmocka_unit_test_setup_teardown(without_policies_nothing_is_isolated, setup, teardown),
-        cmocka_unit_test_setup_teardown(pods_that_become_ready_cost_no_plan, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_policy_that_cannot_be_read_closes, setup, teardown),
+        cmocka_unit_test_setup_teardown(readiness_change_causes_no_reconcile, setup, teardown),
+        cmocka_unit_test_setup_teardown(unreadable_policy_fails_closed, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

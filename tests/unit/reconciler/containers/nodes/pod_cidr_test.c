@@ -34,7 +34,7 @@ static struct world *world_with(const char *all)
     return world;
 }
 
-static void nodes_get_ranges_that_nobody_has(void **state)
+static void nodes_get_unused_ranges(void **state)
 {
     struct world *world = world_with("10.244.0.0/16");
     (void)state;
@@ -49,7 +49,7 @@ static void nodes_get_ranges_that_nobody_has(void **state)
     world_free(world);
 }
 
-static void a_range_rests_after_its_node(void **state)
+static void freed_range_is_not_reused_immediately(void **state)
 {
     struct world *world = world_with("10.244.0.0/16");
     (void)state;
@@ -72,7 +72,7 @@ static void a_node_waits_until_a_range_is_free(void **state)
     add_node(world, "c", "");
     world_settle(world);
     assert_range(world, "c", "");
-    assert_true(world_noted(world, "Node/c Warning CIDRNotAvailable"));
+    assert_true(world_has_event(world, "Node/c Warning CIDRNotAvailable"));
     world_delete(world, world_ref("", "nodes", "", "a"));
     world_settle(world);
     assert_range(world, "c", "10.244.0.0/24");
@@ -82,8 +82,8 @@ static void a_node_waits_until_a_range_is_free(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_get_ranges_that_nobody_has),
-        cmocka_unit_test(a_range_rests_after_its_node),
+        cmocka_unit_test(nodes_get_unused_ranges),
+        cmocka_unit_test(freed_range_is_not_reused_immediately),
         cmocka_unit_test(a_node_waits_until_a_range_is_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

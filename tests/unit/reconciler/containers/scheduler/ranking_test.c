@@ -14,15 +14,15 @@
 
 enum { NODES = 40, KINDS_OF_PODS = 12, STEPS = 3000 };
 
-static const struct placement_pod somebody = {.priority = 0};
+static const struct pod_info default_pod = {.priority = 0};
 
 struct scene {
     struct tt_arena *arena;              /* owned */
-    struct placement placement;          /* only its nodes are used */
-    struct placement_node nodes[NODES];  /* the scheduler cache's nodes */
-    struct placement_node *order[NODES]; /* the cache's array of node pointers */
+    struct sched_cache cache;          /* only its nodes are used */
+    struct node_info nodes[NODES];  /* the scheduler cache's nodes */
+    struct node_info *order[NODES]; /* the cache's array of node pointers */
     struct tt_view pods[KINDS_OF_PODS];  /* one pod of each kind */
-    struct room rooms[KINDS_OF_PODS];    /* resources that each pod requests */
+    struct resources pod_requests[KINDS_OF_PODS];    /* resources that each pod requests */
 };
 
 static yyjson_val *parse(struct scene *scene, const char *text)
@@ -40,11 +40,11 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
                                         "\"tolerations\":[{\"operator\":\"Exists\"}],"};
     *scene = (struct scene){.arena = tt_arena_new(4 << 10, 16 << 20)};
     for (size_t i = 0; i < NODES; i++) {
-        struct placement_node *node = &scene->nodes[i];
+        struct node_info *node = &scene->nodes[i];
         bool has_taint = tt_rng_below(rng, 4) == 0;
-        *node = (struct placement_node){.name = (char *)(uintptr_t) "node",
+        *node = (struct node_info){.name = (char *)(uintptr_t) "node",
                                         .is_ready = tt_rng_below(rng, 10) > 0,
-                                        .is_closed = tt_rng_below(rng, 10) == 0,
+                                        .is_cordoned = tt_rng_below(rng, 10) == 0,
                                         .index = i};
         tt_list_init(&node->pods);
         tt_list_init(&node->nominees);
@@ -53,49 +53,49 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
                                            : "{\"metadata\":{}}");
         node->taints =
             has_taint ? parse(scene, "[{\"key\":\"k\",\"effect\":\"NoSchedule\"}]") : NULL;
-        node->all = (struct room){.cpu_milli = 1000 + 1000 * (int64_t)tt_rng_below(rng, 4),
+        node->allocatable = (struct resources){.cpu_milli = 1000 + 1000 * (int64_t)tt_rng_below(rng, 4),
                                   .memory = INT64_C(1) << 30,
                                   .pods = 20};
         scene->order[i] = node;
     }
-    scene->placement.nodes = scene->order;
-    scene->placement.node_count = NODES;
+    scene->cache.nodes = scene->order;
+    scene->cache.node_count = NODES;
     for (size_t i = 0; i < KINDS_OF_PODS; i++) {
         char json[256];
         (void)snprintf(json, sizeof json,
                        "{\"spec\":{%s\"containers\":[{\"resources\":{\"requests\":{%s}}}]}}",
                        specs[i / 4], requests[i % 4]);
         scene->pods[i].root = parse(scene, json);
-        room_of_pod(&scene->pods[i], &scene->rooms[i]);
+        resources_of_pod(&scene->pods[i], &scene->pod_requests[i]);
     }
 }
 
 /* Asserts that the shared ranking and a fresh one choose the same node for a pod, and charges that
  * node. Returns false if no node fits. */
-static bool place(struct scene *scene, struct rankings *kept, size_t kind)
+static bool place(struct scene *scene, struct rankings *shared, size_t kind)
 {
     struct rankings *fresh = rankings_new();
-    const struct demand demand = {&scene->pods[kind], &scene->rooms[kind], TT_STR(""), &somebody,
+    const struct demand demand = {&scene->pods[kind], &scene->pod_requests[kind], TT_STR(""), &default_pod,
                                   NULL};
     const struct ranking *seen;
     const struct ranking *expected;
-    size_t judged = 0;
-    size_t judged_anew = 0;
-    struct placement_node *node = rankings_choose(kept, &scene->placement, &demand, &seen, &judged);
+    size_t evaluated = 0;
+    size_t evaluated_fresh = 0;
+    struct node_info *node = rankings_choose(shared, &scene->cache, &demand, &seen, &evaluated);
     assert_ptr_equal(node,
-                     rankings_choose(fresh, &scene->placement, &demand, &expected, &judged_anew));
+                     rankings_choose(fresh, &scene->cache, &demand, &expected, &evaluated_fresh));
     if (node == NULL) {
-        assert_memory_equal(seen->refusals, expected->refusals, sizeof seen->refusals);
+        assert_memory_equal(seen->rejections, expected->rejections, sizeof seen->rejections);
         assert_true(seen->cpu_milli_free == expected->cpu_milli_free);
         assert_true(seen->memory_free == expected->memory_free);
     } else {
-        room_add(&node->used, &scene->rooms[kind]);
+        resources_add(&node->requested, &scene->pod_requests[kind]);
     }
     rankings_free(fresh);
     return node != NULL;
 }
 
-static void a_shared_ranking_finds_what_a_fresh_look_finds(void **state)
+static void shared_ranking_matches_a_fresh_ranking(void **state)
 {
     (void)state;
     struct tt_rng rng;
@@ -103,46 +103,46 @@ static void a_shared_ranking_finds_what_a_fresh_look_finds(void **state)
     size_t placed = 0;
     tt_rng_seed(&rng, 5);
     set_up(&scene, &rng);
-    struct rankings *kept = rankings_new();
+    struct rankings *shared = rankings_new();
     for (size_t i = 0; i < STEPS; i++) {
-        placed += place(&scene, kept, tt_rng_below(&rng, KINDS_OF_PODS)) ? 1 : 0;
+        placed += place(&scene, shared, tt_rng_below(&rng, KINDS_OF_PODS)) ? 1 : 0;
         if (tt_rng_below(&rng, 300) == 0) { /* new pass, after a node was emptied */
-            room_fini(&scene.nodes[tt_rng_below(&rng, NODES)].used);
-            rankings_begin(kept);
+            resources_fini(&scene.nodes[tt_rng_below(&rng, NODES)].requested);
+            rankings_begin(shared);
         }
     }
     assert_in_range(placed, 100, STEPS - 100); /* both outcomes occurred */
-    rankings_free(kept);
+    rankings_free(shared);
     tt_arena_free(scene.arena);
 }
 
-static void equal_pods_do_not_look_at_every_node(void **state)
+static void identical_pods_do_not_reevaluate_every_node(void **state)
 {
     (void)state;
     struct tt_rng rng;
     struct scene scene;
     tt_rng_seed(&rng, 6);
     set_up(&scene, &rng);
-    struct rankings *kept = rankings_new();
-    const struct demand demand = {&scene.pods[0], &scene.rooms[0], TT_STR(""), &somebody, NULL};
+    struct rankings *shared = rankings_new();
+    const struct demand demand = {&scene.pods[0], &scene.pod_requests[0], TT_STR(""), &default_pod, NULL};
     const struct ranking *seen;
-    size_t judged = 0;
+    size_t evaluated = 0;
     for (int i = 0; i < 20; i++) {
-        struct placement_node *node =
-            rankings_choose(kept, &scene.placement, &demand, &seen, &judged);
+        struct node_info *node =
+            rankings_choose(shared, &scene.cache, &demand, &seen, &evaluated);
         assert_non_null(node);
-        room_add(&node->used, &scene.rooms[0]);
+        resources_add(&node->requested, &scene.pod_requests[0]);
     }
-    assert_in_range(judged, NODES, 3 * NODES);
-    rankings_free(kept);
+    assert_in_range(evaluated, NODES, 3 * NODES);
+    rankings_free(shared);
     tt_arena_free(scene.arena);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_shared_ranking_finds_what_a_fresh_look_finds),
-        cmocka_unit_test(equal_pods_do_not_look_at_every_node),
+        cmocka_unit_test(shared_ranking_matches_a_fresh_ranking),
+        cmocka_unit_test(identical_pods_do_not_reevaluate_every_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,7 +46,7 @@ static void cordon(struct tt_object *object)
                             yyjson_mut_bool(object->doc, true)));
 }
 
-static void room_that_is_freed_is_given_to_who_waits(void **state)
+static void freed_resources_go_to_pending_pods(void **state)
 {
     struct world *world = *state;
     add_node(world, "n0", "");
@@ -59,11 +59,11 @@ static void room_that_is_freed_is_given_to_who_waits(void **state)
     world_edit(world, world_ref("", "pods", "default", "first"), finish);
     world_settle(world);
     assert_string_equal(node_of(world, "second"), "n0");
-    leave(world, "second");
+    force_delete_pod(world, "second");
     world_settle(world);
     assert_string_equal(node_of(world, "third"), "n0");
     world_edit(world, world_ref("", "nodes", "", "n0"), cordon);
-    leave(world, "third");
+    force_delete_pod(world, "third");
     add_pod(world, "fourth", "\"cpu\":\"600m\"", "");
     world_settle(world);
     assert_string_equal(node_of(world, "fourth"), "");
@@ -72,7 +72,7 @@ static void room_that_is_freed_is_given_to_who_waits(void **state)
     assert_string_equal(node_of(world, "fourth"), "n0");
 }
 
-static void a_device_that_no_node_has_is_waited_for(void **state)
+static void pod_waits_for_a_missing_device(void **state)
 {
     struct world *world = *state;
     add_node(world, "n0", "");
@@ -80,19 +80,19 @@ static void a_device_that_no_node_has_is_waited_for(void **state)
     add_pod(world, "b", "\"example.com/gpu\":\"1\"", "");
     world_settle(world);
     assert_string_equal(node_of(world, "a"), "");
-    assert_true(world_noted(world, "1 had too little free example.com/gpu"));
+    assert_true(world_has_event(world, "1 had too little free example.com/gpu"));
     add_node(world, "n1", ",\"example.com/gpu\":\"1\"");
     world_settle(world);
     assert_string_equal(node_of(world, "a"), "n1");
     assert_string_equal(node_of(world, "b"), "");
-    leave(world, "a");
+    force_delete_pod(world, "a");
     world_settle(world);
     assert_string_equal(node_of(world, "b"), "n1");
 }
 
 /* Thousands of pods may be bound per second, so a binding must not trigger a reconcile of its
  * node. */
-static void a_pod_bound_to_a_calm_node_costs_no_pass(void **state)
+static void binding_to_a_healthy_node_causes_no_reconcile(void **state)
 {
     enum { NODE_CONTROLLER = 1 };
     struct world *world = *state;
@@ -126,40 +126,40 @@ static void disturb(struct world *world, struct tt_rng *rng)
     } else if (tt_rng_below(rng, 3) == 0) {
         world_edit(world, world_ref("", "pods", "default", name), finish);
     } else {
-        leave(world, name);
+        force_delete_pod(world, name);
     }
 }
 
 static int charge(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct room *used = ctx; /* one per node */
+    struct resources *used = ctx; /* one per node */
     struct tt_str node = tt_view_str(pod, "spec.nodeName");
-    struct room room;
+    struct resources requests;
     (void)err;
     if (node.len > 0 && !tt_str_eq_c(tt_view_str(pod, "status.phase"), "Succeeded")) {
-        room_of_pod(pod, &room);
-        room_add(&used[node.ptr[1] - '0'], &room);
-        room_fini(&room);
+        resources_of_pod(pod, &requests);
+        resources_add(&used[node.ptr[1] - '0'], &requests);
+        resources_fini(&requests);
     }
     return 0;
 }
 
 /* Asserts that no node uses more than its one CPU and 1 GiB. Node n1 is exempt, because pods are
  * bound to it directly. */
-static void assert_nobody_is_overfull(struct world *world)
+static void assert_no_node_overcommitted(struct world *world)
 {
-    struct room used[NODES] = {{.pods = 0}};
+    struct resources used[NODES] = {{.pods = 0}};
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
     assert_int_equal(tt_pass_each(pass, &pods, charge, used, NULL), 0);
     for (size_t i = 0; i < NODES; i++) {
         assert_true(i == 1 || (used[i].cpu_milli <= 1000 && used[i].memory <= 1 << 30));
-        room_fini(&used[i]);
+        resources_fini(&used[i]);
     }
     tt_pass_free(pass);
 }
 
-static void what_it_keeps_equals_what_listing_finds(void **state)
+static void incremental_cache_matches_a_full_list(void **state)
 {
     struct world *world = *state;
     struct tt_rng rng;
@@ -173,7 +173,7 @@ static void what_it_keeps_equals_what_listing_finds(void **state)
     for (int i = 0; i < STEPS; i++) {
         disturb(world, &rng);
         world_settle(world);
-        assert_nobody_is_overfull(world); /* resources counted as free are free */
+        assert_no_node_overcommitted(world); /* resources counted as free are free */
         if (i % 10 == 0) {                /* a new leader also has nothing to do */
             uint64_t index = world->index;
             tt_controller_reset(world->controllers[0]);
@@ -185,7 +185,7 @@ static void what_it_keeps_equals_what_listing_finds(void **state)
 }
 
 /* Creates more pods than one pass could parse. */
-static void thousands_of_pods_do_not_stop_it(void **state)
+static void scheduler_handles_thousands_of_pods(void **state)
 {
     enum { MANY = 9000 };
     struct world *world = *state;
@@ -205,7 +205,7 @@ static void thousands_of_pods_do_not_stop_it(void **state)
                 "{\"metadata\":{\"name\":\"m%d\",\"annotations\":{\"a\":\"%s\"}},\"spec\":{"
                 "\"nodeName\":\"n0\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
                 k, padding);
-            assert_int_equal(tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE,
+            assert_int_equal(tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT,
                                            NULL, &doc, NULL),
                              0);
             assert_int_equal(tt_pass_create(pass, kind, TT_STR("default"), doc, NULL), 0);
@@ -219,7 +219,7 @@ static void thousands_of_pods_do_not_stop_it(void **state)
     assert_string_equal(node_of(world, name), "n0");
 }
 
-static void add_door(struct world *world, const char *name, const char *port)
+static void add_host_port_pod(struct world *world, const char *name, const char *port)
 {
     char json[512];
     (void)snprintf(json, sizeof json,
@@ -230,19 +230,19 @@ static void add_door(struct world *world, const char *name, const char *port)
     world_settle(world);
 }
 
-static void a_port_is_one_of_a_protocol_and_an_address(void **state)
+static void host_ports_conflict_by_protocol_and_address(void **state)
 {
     struct world *world = *state;
     add_node(world, "n0", "");
-    add_door(world, "tcp", "\"protocol\":\"TCP\",\"hostIP\":\"10.0.0.1\"");
-    add_door(world, "udp", "\"protocol\":\"UDP\",\"hostIP\":\"0.0.0.0\"");
-    add_door(world, "inside", "\"protocol\":\"TCP\",\"hostIP\":\"127.0.0.1\"");
+    add_host_port_pod(world, "tcp", "\"protocol\":\"TCP\",\"hostIP\":\"10.0.0.1\"");
+    add_host_port_pod(world, "udp", "\"protocol\":\"UDP\",\"hostIP\":\"0.0.0.0\"");
+    add_host_port_pod(world, "inside", "\"protocol\":\"TCP\",\"hostIP\":\"127.0.0.1\"");
     assert_string_equal(node_of(world, "tcp"), "n0");
     assert_string_equal(node_of(world, "udp"), "n0");
     assert_string_equal(node_of(world, "inside"), "n0");
-    add_door(world, "same", "\"protocol\":\"TCP\",\"hostIP\":\"10.0.0.1\"");
-    add_door(world, "everywhere", "\"protocol\":\"TCP\"");
-    add_door(world, "one", "\"protocol\":\"UDP\",\"hostIP\":\"10.0.0.1\"");
+    add_host_port_pod(world, "same", "\"protocol\":\"TCP\",\"hostIP\":\"10.0.0.1\"");
+    add_host_port_pod(world, "everywhere", "\"protocol\":\"TCP\"");
+    add_host_port_pod(world, "one", "\"protocol\":\"UDP\",\"hostIP\":\"10.0.0.1\"");
     assert_string_equal(node_of(world, "same"), "");
     assert_string_equal(node_of(world, "everywhere"), "");
     assert_string_equal(node_of(world, "one"), "");
@@ -271,11 +271,11 @@ static char *pod_of_many_names(void)
     return tt_buf_take(&text, &size);
 }
 
-static void sidecars_take_room_beside_all_others(void **state)
+static void sidecar_requests_add_to_later_containers(void **state)
 {
     struct world *world = *state;
     struct tt_view view;
-    struct room room;
+    struct resources requests;
     const struct tt_object_ref ref = world_ref("", "pods", "default", "p");
     world_create(
         world, "v1", "Pod", "default",
@@ -288,37 +288,37 @@ static void sidecars_take_room_beside_all_others(void **state)
         "\"cpu\":\"200m\"}}}]}}");
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
-    room_of_pod(&view, &room);
-    assert_int_equal(room.cpu_milli, 400); /* c + b exceeds both a alone and b + d */
-    room_fini(&room);
+    resources_of_pod(&view, &requests);
+    assert_int_equal(requests.cpu_milli, 400); /* c + b exceeds both a alone and b + d */
+    resources_fini(&requests);
     tt_pass_free(pass);
 }
 
-static void a_pod_of_many_names_takes_little_time(void **state)
+static void pod_with_many_resource_names_is_fast(void **state)
 {
     enum { CPU_S_MAX = 2 };
     struct world *world = *state;
     char *json = pod_of_many_names();
     struct tt_pass *pass;
     struct tt_view view;
-    struct room room;
-    struct room sum = {.pods = 0};
+    struct resources requests;
+    struct resources sum = {.pods = 0};
     const struct tt_object_ref ref = world_ref("", "pods", "default", "many");
     world_create(world, "v1", "Pod", "default", json);
     tt_free(json);
     pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     clock_t began = clock();
-    room_of_pod(&view, &room);
+    resources_of_pod(&view, &requests);
     for (int i = 0; i < 10; i++) {
-        room_add(&sum, &room);
-        room_take(&sum, &room);
+        resources_add(&sum, &requests);
+        resources_subtract(&sum, &requests);
     }
     assert_true(clock() - began < CPU_S_MAX * CLOCKS_PER_SEC);
-    assert_int_equal(tt_map_count(room.extras), 400 * 64);
+    assert_int_equal(tt_map_count(requests.extras), 400 * 64);
     assert_int_equal(tt_map_count(sum.extras) + tt_map_count(sum.ports), 0);
-    room_fini(&room);
-    room_fini(&sum);
+    resources_fini(&requests);
+    resources_fini(&sum);
     tt_pass_free(pass);
 }
 
@@ -360,13 +360,13 @@ static void the_largest_pod_of_a_client_is_bound_and_deleted(void **state)
     world_delete(world, world_ref("", "pods", "default", "full1"));
 }
 
-static void a_pod_without_room_for_its_node_holds_nobody_up(void **state)
+static void pod_too_large_to_bind_does_not_block_others(void **state)
 {
     enum { ONE = 1 << 10 };
     struct world *world = *state;
     add_node(world, "n0", "");
     size_t rest = add_large_pod(world, "full0", ONE) - ONE;
-    leave(world, "full0");
+    force_delete_pod(world, "full0");
     assert_int_equal(add_large_pod(world, "full1", TT_OBJECT_GROWN_MAX - rest),
                      TT_OBJECT_GROWN_MAX);
     assert_int_equal(add_large_pod(world, "full2", TT_OBJECT_GROWN_MAX - rest),
@@ -378,7 +378,7 @@ static void a_pod_without_room_for_its_node_holds_nobody_up(void **state)
     }
     assert_string_equal(node_of(world, "small"), "n0");
     assert_string_equal(node_of(world, "full1"), "");
-    assert_true(world_noted(world, "Pod/full1 Warning FailedScheduling"));
+    assert_true(world_has_event(world, "Pod/full1 Warning FailedScheduling"));
     world_edit(world, world_ref("", "pods", "default", "full2"), shrink);
     world_run(world);
     assert_string_equal(node_of(world, "full2"), "n0");
@@ -408,22 +408,22 @@ static void add_class(struct world *world, const char *name, int value, const ch
     world_create(world, "scheduling.k8s.io/v1", "PriorityClass", "", json);
 }
 
-static bool is_ending(struct world *world, const char *name)
+static bool is_preempted(struct world *world, const char *name)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref ref = world_ref("", "pods", "default", name);
     struct tt_view view;
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
-    bool ends = tt_view_is_deleting(&view);
-    assert_int_equal(ends, tt_view_condition_true(&view, "DisruptionTarget", NULL));
+    bool is_deleting = tt_view_is_deleting(&view);
+    assert_int_equal(is_deleting, tt_view_condition_true(&view, "DisruptionTarget", NULL));
     tt_pass_free(pass);
-    return ends;
+    return is_deleting;
 }
 
 #define HIGH "\"priorityClassName\":\"high\","
 #define LOW  "\"priorityClassName\":\"low\","
 
-static void a_more_important_pod_ends_the_least_that_helps(void **state)
+static void preemption_picks_the_fewest_lowest_victims(void **state)
 {
     struct world *world = *state;
     add_class(world, "high", 1000, "");
@@ -436,21 +436,21 @@ static void a_more_important_pod_ends_the_least_that_helps(void **state)
     world_settle(world);
     add_pod(world, "waits", "\"cpu\":\"400m\"", "\"priorityClassName\":\"patient\",");
     world_settle(world);
-    assert_false(is_ending(world, "plain"));
+    assert_false(is_preempted(world, "plain"));
     add_pod(world, "high", "\"cpu\":\"400m\"", HIGH);
     world_settle(world);
-    assert_true(is_ending(world, "plain")); /* no class, so priority 0; enough by itself */
-    assert_false(is_ending(world, "low0"));
-    assert_false(is_ending(world, "low1"));
+    assert_true(is_preempted(world, "plain")); /* no class, so priority 0; enough by itself */
+    assert_false(is_preempted(world, "low0"));
+    assert_false(is_preempted(world, "low1"));
     assert_string_equal(node_of(world, "high"), "");
-    assert_true(world_noted(world, "Pod/plain Normal Preempted"));
-    leave(world, "plain"); /* as its agent eventually does */
+    assert_true(world_has_event(world, "Pod/plain Normal Preempted"));
+    force_delete_pod(world, "plain"); /* as its agent eventually does */
     world_settle(world);
     assert_string_equal(node_of(world, "high"), "n0");
     assert_string_equal(node_of(world, "waits"), "");
 }
 
-static void what_was_freed_for_a_pod_is_kept_for_it(void **state)
+static void freed_resources_are_reserved_for_the_preemptor(void **state)
 {
     struct world *world = *state;
     add_class(world, "high", 1000, "");
@@ -461,12 +461,12 @@ static void what_was_freed_for_a_pod_is_kept_for_it(void **state)
     world_settle(world);
     add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
     world_settle(world);
-    assert_true(is_ending(world, "low0") && is_ending(world, "low1"));
-    leave(world, "low0");
+    assert_true(is_preempted(world, "low0") && is_preempted(world, "low1"));
+    force_delete_pod(world, "low0");
     add_pod(world, "small", "\"cpu\":\"400m\"", "");
     world_settle(world);
     assert_string_equal(node_of(world, "small"), "");
-    leave(world, "low1");
+    force_delete_pod(world, "low1");
     world_settle(world);
     assert_string_equal(node_of(world, "high"), "n0");
     assert_string_equal(node_of(world, "small"), "");
@@ -487,8 +487,8 @@ static void a_budget_is_respected_where_there_is_a_choice(void **state)
                  "\"matchLabels\":{\"keep\":\"yes\"}}}}");
     add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
     world_settle(world);
-    assert_false(is_ending(world, "kept"));
-    assert_true(is_ending(world, "other"));
+    assert_false(is_preempted(world, "kept"));
+    assert_true(is_preempted(world, "other"));
 }
 
 static void allow_one(struct tt_object *object)
@@ -497,7 +497,7 @@ static void allow_one(struct tt_object *object)
                             yyjson_mut_sint(object->doc, 1)));
 }
 
-static void a_budget_counts_those_who_would_go_together(void **state)
+static void budget_counts_all_victims_together(void **state)
 {
     struct world *world = *state;
     add_class(world, "high", 1000, "");
@@ -515,12 +515,12 @@ static void a_budget_counts_those_who_would_go_together(void **state)
     world_edit(world, world_ref("policy", "poddisruptionbudgets", "default", "b"), allow_one);
     add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
     world_settle(world);
-    assert_false(is_ending(world, "kept0") || is_ending(world, "kept1"));
-    assert_true(is_ending(world, "other0") && is_ending(world, "other1"));
+    assert_false(is_preempted(world, "kept0") || is_preempted(world, "kept1"));
+    assert_true(is_preempted(world, "other0") && is_preempted(world, "other1"));
 }
 
 /* DaemonSet pods are not preempted, because they would be recreated immediately. */
-static void pods_of_daemonsets_stay(void **state)
+static void daemonset_pods_are_not_preempted(void **state)
 {
     struct world *world = *state;
     add_class(world, "high", 1000, "");
@@ -532,13 +532,13 @@ static void pods_of_daemonsets_stay(void **state)
                  "\"i\",\"resources\":{\"requests\":{\"cpu\":\"500m\"}}}]}}");
     add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
     world_settle(world);
-    assert_false(is_ending(world, "daemon"));
+    assert_false(is_preempted(world, "daemon"));
     assert_string_equal(node_of(world, "high"), "");
 }
 
 /* The second preemption writes the same status to the pod as the first, so no change to the pod
  * wakes the scheduler. */
-static void a_pod_whose_room_was_taken_ends_others_once_more(void **state)
+static void pod_preempts_again_if_its_resources_are_taken(void **state)
 {
     struct world *world = *state;
     add_class(world, "high", 1000, "");
@@ -546,19 +546,19 @@ static void a_pod_whose_room_was_taken_ends_others_once_more(void **state)
     add_pod(world, "low0", "\"cpu\":\"500m\"", "\"nodeName\":\"n0\",");
     add_pod(world, "high", "\"cpu\":\"900m\"", HIGH);
     world_run(world);
-    assert_true(is_ending(world, "low0"));
+    assert_true(is_preempted(world, "low0"));
     add_pod(world, "low1", "\"cpu\":\"500m\"", "\"nodeName\":\"n0\",");
-    leave(world, "low0");
+    force_delete_pod(world, "low0");
     world_run(world);
-    assert_true(is_ending(world, "low1"));
+    assert_true(is_preempted(world, "low1"));
     world->now_ms += 10;
     world_run(world);
-    leave(world, "low1");
+    force_delete_pod(world, "low1");
     world_run(world);
     assert_string_equal(node_of(world, "high"), "n0");
 }
 
-static void those_who_make_way_go_together_or_not_at_all(void **state)
+static void victims_are_preempted_atomically(void **state)
 {
     enum {
         NODES_FULL = 3,
@@ -567,7 +567,7 @@ static void those_who_make_way_go_together_or_not_at_all(void **state)
     }; /* preempting for two pods nearly fills a transaction */
     struct world *world = *state;
     char name[16];
-    size_t ending = 0;
+    size_t preempted = 0;
     add_class(world, "high", 1000, "");
     for (int i = 0; i < NODES_FULL; i++) {
         (void)snprintf(name, sizeof name, "n%d", i);
@@ -585,16 +585,16 @@ static void those_who_make_way_go_together_or_not_at_all(void **state)
     world_settle(world);
     for (int i = 0; i < SMALL; i++) {
         (void)snprintf(name, sizeof name, "low%d", i);
-        ending += is_ending(world, name) ? 1 : 0;
+        preempted += is_preempted(world, name) ? 1 : 0;
     }
-    assert_int_equal(ending, NODES_FULL * NEEDED);
+    assert_int_equal(preempted, NODES_FULL * NEEDED);
 }
 
 #define ON(terms)                                                                                  \
     "\"affinity\":{\"nodeAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":{"         \
     "\"nodeSelectorTerms\":[" terms "]}}},"
 
-static void a_pod_goes_where_its_affinity_lets_it(void **state)
+static void required_node_affinity_is_honored(void **state)
 {
     struct world *world = *state;
     add_node(world, "n0", "");
@@ -616,33 +616,33 @@ static void a_pod_goes_where_its_affinity_lets_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(room_that_is_freed_is_given_to_who_waits, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_device_that_no_node_has_is_waited_for, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_bound_to_a_calm_node_costs_no_pass, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_it_keeps_equals_what_listing_finds, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_more_important_pod_ends_the_least_that_helps, setup,
+        cmocka_unit_test_setup_teardown(freed_resources_go_to_pending_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_waits_for_a_missing_device, setup, teardown),
+        cmocka_unit_test_setup_teardown(binding_to_a_healthy_node_causes_no_reconcile, setup, teardown),
+        cmocka_unit_test_setup_teardown(incremental_cache_matches_a_full_list, setup, teardown),
+        cmocka_unit_test_setup_teardown(preemption_picks_the_fewest_lowest_victims, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_was_freed_for_a_pod_is_kept_for_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(freed_resources_are_reserved_for_the_preemptor, setup, teardown),
         cmocka_unit_test_setup_teardown(a_budget_is_respected_where_there_is_a_choice, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_budget_counts_those_who_would_go_together, setup,
+        cmocka_unit_test_setup_teardown(budget_counts_all_victims_together, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(pods_of_daemonsets_stay, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_whose_room_was_taken_ends_others_once_more, setup,
+        cmocka_unit_test_setup_teardown(daemonset_pods_are_not_preempted, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_preempts_again_if_its_resources_are_taken, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(those_who_make_way_go_together_or_not_at_all, setup,
+        cmocka_unit_test_setup_teardown(victims_are_preempted_atomically, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_pod_goes_where_its_affinity_lets_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(required_node_affinity_is_honored, setup, teardown),
         cmocka_unit_test_setup_teardown(large_pods_share_transactions, setup, teardown),
         cmocka_unit_test_setup_teardown(the_largest_pod_of_a_client_is_bound_and_deleted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_pod_without_room_for_its_node_holds_nobody_up, setup,
+        cmocka_unit_test_setup_teardown(pod_too_large_to_bind_does_not_block_others, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_port_is_one_of_a_protocol_and_an_address, setup,
+        cmocka_unit_test_setup_teardown(host_ports_conflict_by_protocol_and_address, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(sidecars_take_room_beside_all_others, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_of_many_names_takes_little_time, setup, teardown),
-        cmocka_unit_test_setup_teardown(thousands_of_pods_do_not_stop_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(sidecar_requests_add_to_later_containers, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_with_many_resource_names_is_fast, setup, teardown),
+        cmocka_unit_test_setup_teardown(scheduler_handles_thousands_of_pods, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

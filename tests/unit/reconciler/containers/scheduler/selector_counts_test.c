@@ -11,12 +11,12 @@
 #include "lib/json/json.h"
 #include "reconciler/containers/scheduler/selector_counts.h"
 
-enum { PODS = 60, PLACES = 7, STEPS = 20000, SPACES = 3, LABELS = 4, ASKED = 6 };
+enum { PODS = 60, PLACES = 7, STEPS = 20000, SPACES = 3, LABELS = 4, SELECTORS = 6 };
 
 static const char *const spaces[SPACES] = {"a", "b", "c"};
 static const char *const labels[LABELS] = {"{}", "{\"app\":\"web\"}", "{\"app\":\"db\"}",
                                            "{\"app\":\"web\",\"tier\":\"x\"}"};
-static const char *const asked[ASKED] = {
+static const char *const selectors[SELECTORS] = {
     "{\"key\":\"\",\"all\":[{\"in\":[\"a\"],\"by\":null,\"of\":{\"matchLabels\":{\"app\":\"web\"}}}"
     "]}",
     "{\"key\":\"\",\"all\":[{\"in\":[\"a\",\"b\"],\"by\":null,\"of\":{}}]}",
@@ -30,17 +30,17 @@ static const char *const asked[ASKED] = {
     "\"web\"}}}]}",
 };
 
-struct somebody {
-    struct resident resident;
-    bool is_there; /* added to the selector counts */
+struct test_pod {
+    struct counted_pod resident;
+    bool is_present; /* added to the selector counts */
     size_t space;  /* index into spaces */
     size_t label;  /* index into labels */
     size_t holds;  /* index into selectors; SELECTORS for none */
 };
 struct scene {
     struct tt_arena *arena;     /* owned */
-    struct census *census;      /* owned */
-    struct somebody pods[PODS]; /* present or not */
+    struct selector_counts *counts;      /* owned */
+    struct test_pod pods[PODS]; /* present or not */
     bool is_of_team[SPACES];    /* namespaces with the label team=x */
 };
 
@@ -52,10 +52,10 @@ static yyjson_val *parse(struct scene *scene, const char *text)
 }
 
 /* Reports whether `pod` matches selectors[`selector`], using an independent implementation. */
-static bool is_meant(const struct scene *scene, size_t headcount, const struct somebody *pod)
+static bool is_selected(const struct scene *scene, size_t selector, const struct test_pod *pod)
 {
     bool is_web = pod->label == 1 || pod->label == 3;
-    switch (headcount) {
+    switch (selector) {
     case 0:
         return pod->space == 0 && is_web;
     case 1:
@@ -67,49 +67,49 @@ static bool is_meant(const struct scene *scene, size_t headcount, const struct s
     case 4:
         return pod->space == 0 && pod->label == 3;
     default:
-        return pod->holds == headcount; /* anti-affinity counts the pods that hold it */
+        return pod->holds == selector; /* anti-affinity counts the pods that hold it */
     }
 }
 
 static void compare(const struct scene *scene)
 {
-    for (size_t i = 0; i < ASKED; i++) {
-        const struct headcount *headcount = census_find(scene->census, tt_str_c(asked[i]));
+    for (size_t i = 0; i < SELECTORS; i++) {
+        const struct selector_count *counter = selector_counts_find(scene->counts, tt_str_c(selectors[i]));
         bool is_held = false;
-        struct here expected[PLACES] = {{.pods = 0}};
+        struct node_tally expected[PLACES] = {{.pods = 0}};
         for (size_t k = 0; k < PODS; k++) {
-            const struct somebody *pod = &scene->pods[k];
-            is_held |= pod->is_there && pod->holds == i;
-            if (pod->is_there && pod->resident.place != CENSUS_NOWHERE && is_meant(scene, i, pod)) {
-                expected[pod->resident.place].pods++;
-                expected[pod->resident.place].ending += pod->resident.is_ending ? 1 : 0;
+            const struct test_pod *pod = &scene->pods[k];
+            is_held |= pod->is_present && pod->holds == i;
+            if (pod->is_present && pod->resident.slot != NO_SLOT && is_selected(scene, i, pod)) {
+                expected[pod->resident.slot].pods++;
+                expected[pod->resident.slot].deleting += pod->resident.is_deleting ? 1 : 0;
             }
         }
-        assert_int_equal(headcount != NULL, is_held);
+        assert_int_equal(counter != NULL, is_held);
         for (size_t k = 0; is_held && k < PLACES; k++) {
-            struct here here =
-                k < headcount->place_count ? headcount->places[k] : (struct here){.pods = 0};
-            assert_int_equal(here.pods, expected[k].pods);
-            assert_int_equal(here.ending, expected[k].ending);
+            struct node_tally actual =
+                k < counter->slot_count ? counter->slots[k] : (struct node_tally){.pods = 0};
+            assert_int_equal(actual.pods, expected[k].pods);
+            assert_int_equal(actual.deleting, expected[k].deleting);
         }
     }
 }
 
-static void come(struct scene *scene, struct somebody *pod, struct tt_rng *rng)
+static void add_random_pod(struct scene *scene, struct test_pod *pod, struct tt_rng *rng)
 {
     char json[128];
-    *pod = (struct somebody){.is_there = true,
+    *pod = (struct test_pod){.is_present = true,
                              .space = tt_rng_below(rng, SPACES),
                              .label = tt_rng_below(rng, LABELS),
-                             .holds = tt_rng_below(rng, 4 * ASKED)};
+                             .holds = tt_rng_below(rng, 4 * SELECTORS)};
     (void)snprintf(json, sizeof json, "{\"metadata\":{\"labels\":%s}}", labels[pod->label]);
     const struct tt_view view = {.root = parse(scene, json),
                                  .ref = {.ns = tt_str_c(spaces[pod->space])}};
-    resident_come(&pod->resident, scene->census, &view);
-    if (pod->holds < ASKED) {
-        assert_true(resident_hold(&pod->resident, tt_str_c(asked[pod->holds])));
+    counted_pod_add(&pod->resident, scene->counts, &view);
+    if (pod->holds < SELECTORS) {
+        assert_true(counted_pod_hold(&pod->resident, tt_str_c(selectors[pod->holds])));
     } else {
-        pod->holds = ASKED;
+        pod->holds = SELECTORS;
     }
 }
 
@@ -118,29 +118,29 @@ static void change_namespace(struct scene *scene, size_t space)
     scene->is_of_team[space] = !scene->is_of_team[space];
     const char *json =
         scene->is_of_team[space] ? "{\"metadata\":{\"labels\":{\"team\":\"x\"}}}" : "{}";
-    (void)census_see_namespace(scene->census, tt_str_c(spaces[space]), parse(scene, json));
+    (void)selector_counts_update_namespace(scene->counts, tt_str_c(spaces[space]), parse(scene, json));
 }
 
-static void counts_equal_what_a_look_at_everybody_finds(void **state)
+static void counts_match_a_full_recount(void **state)
 {
     (void)state;
-    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20), .census = census_new()};
+    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20), .counts = selector_counts_new()};
     struct tt_rng rng;
     tt_rng_seed(&rng, 3);
     for (size_t i = 0; i < STEPS; i++) {
-        struct somebody *pod = &scene.pods[tt_rng_below(&rng, PODS)];
+        struct test_pod *pod = &scene.pods[tt_rng_below(&rng, PODS)];
         uint64_t what = tt_rng_below(&rng, 20);
-        if (!pod->is_there) {
-            come(&scene, pod, &rng);
+        if (!pod->is_present) {
+            add_random_pod(&scene, pod, &rng);
         } else if (what < 10) {
-            resident_move(&pod->resident, (uint32_t)tt_rng_below(&rng, PLACES));
+            counted_pod_move(&pod->resident, (uint32_t)tt_rng_below(&rng, PLACES));
         } else if (what < 12) {
-            resident_move(&pod->resident, CENSUS_NOWHERE);
+            counted_pod_move(&pod->resident, NO_SLOT);
         } else if (what < 15) {
-            resident_end(&pod->resident, !pod->resident.is_ending);
+            counted_pod_set_deleting(&pod->resident, !pod->resident.is_deleting);
         } else if (what < 19) {
-            resident_leave(&pod->resident);
-            pod->is_there = false;
+            counted_pod_remove(&pod->resident);
+            pod->is_present = false;
         } else {
             change_namespace(&scene, tt_rng_below(&rng, SPACES));
         }
@@ -150,59 +150,59 @@ static void counts_equal_what_a_look_at_everybody_finds(void **state)
         }
     }
     for (size_t i = 0; i < PODS; i++) {
-        resident_leave(&scene.pods[i].resident); /* a no-op for absent pods */
+        counted_pod_remove(&scene.pods[i].resident); /* a no-op for absent pods */
     }
-    census_free(scene.census);
+    selector_counts_free(scene.counts);
     tt_arena_free(scene.arena);
 }
 
 /* Requests `count` new selector counts for a pod in `ns` and returns how many were granted. */
-static size_t hold_new(struct scene *scene, struct resident *resident, const char *ns, size_t count)
+static size_t hold_new(struct scene *scene, struct counted_pod *resident, const char *ns, size_t count)
 {
     const struct tt_view view = {.root = parse(scene, "{}"), .ref = {.ns = tt_str_c(ns)}};
     size_t held = 0;
-    resident_come(resident, scene->census, &view);
+    counted_pod_add(resident, scene->counts, &view);
     for (size_t i = 0; i < count; i++) {
         char text[128];
         (void)snprintf(text, sizeof text,
                        "{\"key\":\"\",\"all\":[{\"in\":[\"%s\"],\"by\":null,\"of\":{"
                        "\"matchLabels\":{\"app\":\"%zu\"}}}]}",
                        ns, i);
-        held += resident_hold(resident, tt_str_c(text));
+        held += counted_pod_hold(resident, tt_str_c(text));
     }
     assert_int_equal(resident->holds.count, held);
     return held;
 }
 
-static void a_namespace_has_its_share_of_headcounts(void **state)
+static void selector_counts_are_limited_per_namespace(void **state)
 {
     (void)state;
     enum { SHARE = 4096, GREEDY = 8 };
     static const char *const greedy[GREEDY] = {"a", "b", "c", "d", "e", "f", "g", "h"};
-    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20), .census = census_new()};
-    struct resident pods[GREEDY] = {{.place = 0}}, other = {.place = 0};
+    struct scene scene = {.arena = tt_arena_new(4 << 10, 64 << 20), .counts = selector_counts_new()};
+    struct counted_pod pods[GREEDY] = {{.slot = 0}}, other = {.slot = 0};
     for (size_t i = 0; i < GREEDY; i++) {
         assert_int_equal(hold_new(&scene, &other, "shop", 1), 1);
-        resident_leave(&other);
+        counted_pod_remove(&other);
         assert_int_equal(hold_new(&scene, &pods[i], greedy[i], SHARE + 1), SHARE);
     }
     assert_int_equal(hold_new(&scene, &other, "shop", 1), 0); /* the global limit is reached */
-    resident_leave(&other);
-    resident_leave(&pods[0]);
+    counted_pod_remove(&other);
+    counted_pod_remove(&pods[0]);
     assert_int_equal(hold_new(&scene, &other, "shop", 1), 1);
-    resident_leave(&other);
+    counted_pod_remove(&other);
     for (size_t i = 0; i < GREEDY; i++) {
-        resident_leave(&pods[i]);
+        counted_pod_remove(&pods[i]);
     }
-    census_free(scene.census);
+    selector_counts_free(scene.counts);
     tt_arena_free(scene.arena);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(counts_equal_what_a_look_at_everybody_finds),
-        cmocka_unit_test(a_namespace_has_its_share_of_headcounts),
+        cmocka_unit_test(counts_match_a_full_recount),
+        cmocka_unit_test(selector_counts_are_limited_per_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,14 +50,14 @@ static void add(struct world *world, const char *name, const char *app, const ch
 #define REQUIRED(kind, terms)                                                                      \
     "\"affinity\":{\"" kind "\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[" terms "]}}" \
     ","
-#define WISHED(kind, term)                                                                         \
+#define PREFERRED(kind, term)                                                                         \
     "\"affinity\":{\"" kind "\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{"           \
     "\"weight\":1,\"podAffinityTerm\":" term "}]}},"
 #define SPREAD(key, otherwise, more)                                                               \
     "\"topologySpreadConstraints\":[{\"maxSkew\":1,\"topologyKey\":\"" key                         \
     "\",\"whenUnsatisfiable\":\"" otherwise "\"," more APP("web") "}],"
 
-static void pods_that_keep_away_have_a_zone_each(void **state)
+static void anti_affinity_gives_each_pod_its_own_zone(void **state)
 {
     struct world *world = *state;
     bool taken[256] = {false};
@@ -72,14 +72,14 @@ static void pods_that_keep_away_have_a_zone_each(void **state)
     }
     add(world, "w3", "web", REQUIRED("podAntiAffinity", TERM("zone", APP("web"))));
     assert_string_equal(node_of(world, "w3"), "");
-    assert_true(world_noted(world, "0/5 nodes are available: 5 node(s) didn't match pod "
+    assert_true(world_has_event(world, "0/5 nodes are available: 5 node(s) didn't match pod "
                                    "anti-affinity rules"));
-    leave(world, "w0");
+    force_delete_pod(world, "w0");
     world_settle(world);
     assert_string_not_equal(node_of(world, "w3"), "");
 }
 
-static void who_is_there_keeps_newcomers_away(void **state)
+static void anti_affinity_of_existing_pods_is_honored(void **state)
 {
     struct world *world = *state;
     add_labelled_node(world, "a0", "\"zone\":\"a\"", "");
@@ -88,19 +88,19 @@ static void who_is_there_keeps_newcomers_away(void **state)
     add(world, "web", "web", "");
     assert_string_equal(node_of(world, "other"), "a0");
     assert_string_equal(node_of(world, "web"), "");
-    assert_true(world_noted(world, "1 node(s) didn't satisfy existing pods anti-affinity rules"));
+    assert_true(world_has_event(world, "1 node(s) didn't satisfy existing pods anti-affinity rules"));
     add_labelled_node(world, "b0", "\"zone\":\"b\"", "");
     world_settle(world);
     assert_string_equal(node_of(world, "web"), "b0");
 }
 
-static void a_pod_waits_for_those_it_must_be_near_to(void **state)
+static void pod_waits_for_its_affinity_target(void **state)
 {
     struct world *world = *state;
     add_nodes(world);
     add(world, "web", "web", REQUIRED("podAffinity", TERM("host", APP("db"))));
     assert_string_equal(node_of(world, "web"), "");
-    assert_true(world_noted(world, "5 node(s) didn't match pod affinity rules"));
+    assert_true(world_has_event(world, "5 node(s) didn't match pod affinity rules"));
     add(world, "db", "db", "");
     assert_string_not_equal(node_of(world, "db"), "");
     char node[16];
@@ -109,7 +109,7 @@ static void a_pod_waits_for_those_it_must_be_near_to(void **state)
 }
 
 /* The first pod has no existing match, but it is scheduled because it matches its own term. */
-static void pods_that_want_each_other_share_a_zone(void **state)
+static void pods_with_self_affinity_share_a_zone(void **state)
 {
     struct world *world = *state;
     char zone = '\0';
@@ -157,28 +157,28 @@ static void pods_are_spread_over_zones(void **state)
     assert_true(counts[0] >= 3 && counts[1] >= 3 && counts[2] >= 3);
 }
 
-static void close_zone_c(struct tt_object *object)
+static void cordon(struct tt_object *object)
 {
     assert_true(tt_json_set(object->doc, object->root, "spec.unschedulable",
                             yyjson_mut_bool(object->doc, true)));
 }
 
 /* A zone that accepts no pods blocks the other zones, unless the constraint is ScheduleAnyway. */
-static void an_uneven_pod_waits_or_not_as_it_says(void **state)
+static void skewed_pod_follows_when_unsatisfiable(void **state)
 {
     struct world *world = *state;
     int counts[3] = {0};
     add_nodes(world);
-    world_edit(world, world_ref("", "nodes", "", "c0"), close_zone_c);
+    world_edit(world, world_ref("", "nodes", "", "c0"), cordon);
     add_ten(world, SPREAD("zone", "DoNotSchedule", ""));
     count_zones(world, counts);
     assert_true(counts[0] == 1 && counts[1] == 1 && counts[2] == 0);
-    assert_true(world_noted(world, "4 node(s) didn't match pod topology spread constraints"));
+    assert_true(world_has_event(world, "4 node(s) didn't match pod topology spread constraints"));
     add(world, "any", "web", SPREAD("zone", "ScheduleAnyway", ""));
     assert_string_not_equal(node_of(world, "any"), "");
 }
 
-static void too_few_parts_count_as_an_empty_one(void **state)
+static void missing_min_domains_count_as_empty(void **state)
 {
     struct world *world = *state;
     int counts[3] = {0};
@@ -193,14 +193,14 @@ static void too_few_parts_count_as_an_empty_one(void **state)
     assert_true(counts[0] >= 2 && counts[1] >= 2 && counts[2] >= 2);
 }
 
-static void wishes_count_among_nodes_that_fit(void **state)
+static void preferences_rank_feasible_nodes(void **state)
 {
     struct world *world = *state;
     add_nodes(world);
     add(world, "db", "db", "\"nodeName\":\"b1\",");
-    add(world, "near", "web", WISHED("podAffinity", TERM("host", APP("db"))));
+    add(world, "near", "web", PREFERRED("podAffinity", TERM("host", APP("db"))));
     assert_string_equal(node_of(world, "near"), "b1");
-    add(world, "far", "web", WISHED("podAntiAffinity", TERM("zone", APP("db"))));
+    add(world, "far", "web", PREFERRED("podAntiAffinity", TERM("zone", APP("db"))));
     assert_true(node_of(world, "far")[0] != 'b' && node_of(world, "far")[0] != '\0');
     for (const char *name = "0123"; *name != '\0'; name++) { /* afterwards every host has one */
         const char pod[] = {'s', *name, '\0'};
@@ -210,7 +210,7 @@ static void wishes_count_among_nodes_that_fit(void **state)
     assert_string_equal(node_of(world, "last"), "");
 }
 
-static void the_wished_nodes_are_chosen_while_they_have_room(void **state)
+static void preferred_nodes_are_chosen_until_full(void **state)
 {
     struct world *world = *state;
     const char *spec = "\"affinity\":{\"nodeAffinity\":{"
@@ -247,7 +247,7 @@ static void rename_app(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "metadata.labels.app", TT_STR("db")));
 }
 
-static void new_labels_of_a_running_pod_count(void **state)
+static void relabelling_a_running_pod_takes_effect(void **state)
 {
     struct world *world = *state;
     add_nodes(world);
@@ -264,7 +264,7 @@ static void leave_team(struct tt_object *object)
     assert_true(tt_json_set_str(object->doc, object->root, "metadata.labels.team", TT_STR("y")));
 }
 
-static void a_namespace_that_is_meant_no_more_lets_its_pods_go(void **state)
+static void deselected_namespace_unblocks_its_pods(void **state)
 {
     struct world *world = *state;
     add_labelled_node(world, "a0", "\"zone\":\"a\"", "");
@@ -284,7 +284,7 @@ static void a_namespace_that_is_meant_no_more_lets_its_pods_go(void **state)
 
 /* All pods are scheduled in one pass, so the result for the first pod must not be reused for the
  * last. */
-static void who_came_a_moment_ago_keeps_newcomers_away(void **state)
+static void anti_affinity_applies_within_one_pass(void **state)
 {
     struct world *world = *state;
     add_labelled_node(world, "a0", "\"zone\":\"a\"", "");
@@ -325,7 +325,7 @@ static void add_greedy(struct world *world, int number, const char *when)
 
 enum { GREEDY = 64 }; /* uses up a namespace's selector counts */
 
-static void wishes_leave_room_for_what_must_hold(void **state)
+static void preferred_terms_do_not_starve_required_terms(void **state)
 {
     struct world *world = *state;
     add_labelled_node(world, "a0", "\"zone\":\"a\"", "");
@@ -351,11 +351,11 @@ static void a_pod_whose_terms_cannot_be_counted_waits(void **state)
     add(world, "wish", "web", SPREAD("zone", "ScheduleAnyway", ""));
     assert_string_equal(node_of(world, "web"), "");
     assert_string_equal(node_of(world, "wish"), "a0");
-    assert_true(world_noted(world, "0/1 nodes are available: too many different pod affinity"));
-    leave(world, "greedy0");
+    assert_true(world_has_event(world, "0/1 nodes are available: too many different pod affinity"));
+    force_delete_pod(world, "greedy0");
     world_settle(world);
     assert_string_equal(node_of(world, "web"), "");
-    assert_true(world_noted(world, "1 node(s) didn't match pod anti-affinity rules"));
+    assert_true(world_has_event(world, "1 node(s) didn't match pod anti-affinity rules"));
     add_labelled_node(world, "b0", "\"zone\":\"b\"", "");
     world_settle(world);
     assert_string_equal(node_of(world, "web"), "b0");
@@ -366,23 +366,23 @@ static void a_pod_whose_terms_cannot_be_counted_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(pods_that_keep_away_have_a_zone_each, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_is_there_keeps_newcomers_away, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pod_waits_for_those_it_must_be_near_to, setup, teardown),
-        cmocka_unit_test_setup_teardown(pods_that_want_each_other_share_a_zone, setup, teardown),
+        cmocka_unit_test_setup_teardown(anti_affinity_gives_each_pod_its_own_zone, setup, teardown),
+        cmocka_unit_test_setup_teardown(anti_affinity_of_existing_pods_is_honored, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_waits_for_its_affinity_target, setup, teardown),
+        cmocka_unit_test_setup_teardown(pods_with_self_affinity_share_a_zone, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_are_spread_over_zones, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_uneven_pod_waits_or_not_as_it_says, setup, teardown),
-        cmocka_unit_test_setup_teardown(too_few_parts_count_as_an_empty_one, setup, teardown),
-        cmocka_unit_test_setup_teardown(wishes_count_among_nodes_that_fit, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_wished_nodes_are_chosen_while_they_have_room, setup,
+        cmocka_unit_test_setup_teardown(skewed_pod_follows_when_unsatisfiable, setup, teardown),
+        cmocka_unit_test_setup_teardown(missing_min_domains_count_as_empty, setup, teardown),
+        cmocka_unit_test_setup_teardown(preferences_rank_feasible_nodes, setup, teardown),
+        cmocka_unit_test_setup_teardown(preferred_nodes_are_chosen_until_full, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(terms_reach_the_namespaces_that_they_name, setup, teardown),
-        cmocka_unit_test_setup_teardown(new_labels_of_a_running_pod_count, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_namespace_that_is_meant_no_more_lets_its_pods_go, setup,
+        cmocka_unit_test_setup_teardown(relabelling_a_running_pod_takes_effect, setup, teardown),
+        cmocka_unit_test_setup_teardown(deselected_namespace_unblocks_its_pods, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(who_came_a_moment_ago_keeps_newcomers_away, setup,
+        cmocka_unit_test_setup_teardown(anti_affinity_applies_within_one_pass, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(wishes_leave_room_for_what_must_hold, setup, teardown),
+        cmocka_unit_test_setup_teardown(preferred_terms_do_not_starve_required_terms, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pod_whose_terms_cannot_be_counted_waits, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

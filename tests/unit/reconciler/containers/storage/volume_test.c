@@ -25,14 +25,14 @@ static void add_class(struct world *world, const char *policy)
     world_create(world, "storage.k8s.io/v1", "StorageClass", "", json);
 }
 
-static void make_ready(struct tt_object *node)
+static void set_ready(struct tt_object *node)
 {
     yyjson_mut_doc *doc;
     assert_int_equal(tt_json_parse(node->arena,
                                    TT_STR("{\"allocatable\":{\"cpu\":\"8\",\"memory\":\"8Gi\"},"
                                           "\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\""
                                           "}]}"),
-                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                                   TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
                      0);
     assert_true(tt_json_put(node->doc, node->root, TT_STR("status"),
                             tt_json_copy(node->doc, yyjson_mut_doc_get_root(doc))));
@@ -43,7 +43,7 @@ static void add_node(struct world *world, const char *name)
     char json[128];
     (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"}}", name);
     world_create(world, "v1", "Node", "", json);
-    world_edit(world, world_ref("", "nodes", "", name), make_ready);
+    world_edit(world, world_ref("", "nodes", "", name), set_ready);
 }
 
 static void add_pod(struct world *world, const char *name, const char *claim)
@@ -110,7 +110,7 @@ static struct tt_object_ref volume(const char *name)
     return world_ref("", "persistentvolumes", "", name);
 }
 
-static void leave(struct world *world, const char *pod)
+static void force_delete_pod(struct world *world, const char *pod)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref ref = world_ref("", "pods", NS, pod);
@@ -120,13 +120,13 @@ static void leave(struct world *world, const char *pod)
     world_commit(world, pass);
 }
 
-static void say_removed(struct tt_object *volume)
+static void report_removed(struct tt_object *volume)
 {
     assert_true(
         tt_json_set_str(volume->doc, volume->root, "status.reason", TT_STR(TT_VOLUME_REMOVED)));
 }
 
-static void a_claim_gets_its_volume_where_its_first_pod_goes(void **state)
+static void volume_is_provisioned_on_the_first_pods_node(void **state)
 {
     struct world *world = *state;
     char name[64];
@@ -148,21 +148,21 @@ static void a_claim_gets_its_volume_where_its_first_pod_goes(void **state)
     /* The claim remains while a pod uses it, and the volume until its node has removed the
      * directory. */
     world_delete(world, claim("c"));
-    leave(world, "a");
+    force_delete_pod(world, "a");
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "status.phase"), "Bound");
     assert_string_equal(text(world, volume(name), "metadata.deletionTimestamp"), "");
-    leave(world, "b");
+    force_delete_pod(world, "b");
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "status.phase"), "-");
     assert_string_equal(text(world, volume(name), "status.phase"), "Released");
     assert_true(text(world, volume(name), "metadata.deletionTimestamp")[0] != '\0');
-    world_edit(world, volume(name), say_removed);
+    world_edit(world, volume(name), report_removed);
     world_settle(world);
     assert_string_equal(text(world, volume(name), "status.phase"), "-");
 }
 
-static void what_is_to_be_kept_outlives_its_claim(void **state)
+static void retained_volume_outlives_its_claim(void **state)
 {
     struct world *world = *state;
     char name[64];
@@ -171,7 +171,7 @@ static void what_is_to_be_kept_outlives_its_claim(void **state)
     add_pod(world, "a", "c");
     world_settle(world);
     (void)snprintf(name, sizeof name, "%s", text(world, claim("c"), "spec.volumeName"));
-    leave(world, "a");
+    force_delete_pod(world, "a");
     world_delete(world, claim("c"));
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "status.phase"), "-");
@@ -185,7 +185,7 @@ static void what_is_to_be_kept_outlives_its_claim(void **state)
     assert_string_equal(text(world, volume(name), "status.phase"), "Released");
 }
 
-static void volumes_made_by_hand_are_taken_by_size_and_kept(void **state)
+static void static_volumes_are_matched_by_size_and_kept(void **state)
 {
     struct world *world = *state;
     add_volume(world, "small", "500Mi", "\"hostPath\":{\"path\":\"/s\"}");
@@ -194,21 +194,21 @@ static void volumes_made_by_hand_are_taken_by_size_and_kept(void **state)
     add_pod(world, "a", "c");
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "spec.volumeName"), "large");
-    leave(world, "a");
+    force_delete_pod(world, "a");
     world_delete(world, claim("c"));
     world_settle(world);
     world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(",\"storageClassName\":\"\""));
     add_pod(world, "a", "c");
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "status.phase"), "Pending");
-    assert_true(world_noted(world, "persistentvolumeclaim \"c\" has no volume yet"));
+    assert_true(world_has_event(world, "persistentvolumeclaim \"c\" has no volume yet"));
     add_volume(
         world, "right", "1Gi",
         "\"persistentVolumeReclaimPolicy\":\"Delete\",\"local\":{\"path\":\"/r\"}," AT("n2"));
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "spec.volumeName"), "right");
     assert_string_equal(text(world, world_ref("", "pods", NS, "a"), "spec.nodeName"), "n2");
-    leave(world, "a");
+    force_delete_pod(world, "a");
     world_delete(world, claim("c"));
     world_settle(world);
     assert_string_equal(text(world, volume("right"), "status.phase"), "Failed"); /* not provisioned by tutti */
@@ -218,13 +218,13 @@ static void volumes_made_by_hand_are_taken_by_size_and_kept(void **state)
     assert_string_equal(text(world, volume("right"), "status.phase"), "-");
 }
 
-static void pods_wait_for_claims_that_are_not_there(void **state)
+static void pods_wait_for_missing_claims(void **state)
 {
     struct world *world = *state;
     add_pod(world, "a", "c");
     world_settle(world);
     assert_true(
-        world_noted(world, "0/2 nodes are available: persistentvolumeclaim \"c\" not found"));
+        world_has_event(world, "0/2 nodes are available: persistentvolumeclaim \"c\" not found"));
     add_class(world, "Delete");
     world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
     world_settle(world);
@@ -236,7 +236,7 @@ static void drop_finalizers(struct tt_object *object)
     (void)yyjson_mut_obj_remove_key(tt_json_mut_get(object->root, "metadata"), "finalizers");
 }
 
-static void data_stays_while_a_pod_writes_there(void **state)
+static void volume_is_not_deleted_while_a_pod_uses_it(void **state)
 {
     struct world *world = *state;
     char name[64];
@@ -250,7 +250,7 @@ static void data_stays_while_a_pod_writes_there(void **state)
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "status.phase"), "-");
     assert_string_equal(text(world, volume(name), "metadata.deletionTimestamp"), "");
-    leave(world, "a");
+    force_delete_pod(world, "a");
     world_settle(world);
     assert_true(text(world, volume(name), "metadata.deletionTimestamp")[0] != '\0');
 }
@@ -260,7 +260,7 @@ static void drop_spec(struct tt_object *claim)
     (void)yyjson_mut_obj_remove_key(claim->root, "spec");
 }
 
-static void want_too_many_labels(struct tt_object *claim)
+static void set_oversized_selector(struct tt_object *claim)
 {
     yyjson_mut_val *selector =
         TT_JSON_BUILD(claim->doc, "{matchExpressions: [{key: %, operator: %, values: []}]}",
@@ -273,7 +273,7 @@ static void want_too_many_labels(struct tt_object *claim)
     assert_true(tt_json_set(claim->doc, claim->root, "spec.selector", selector));
 }
 
-static void a_claim_that_makes_no_sense_stops_no_other(void **state)
+static void invalid_claim_does_not_block_others(void **state)
 {
     static const char *const odd[] = {"a", "b"};
     struct world *world = *state;
@@ -287,15 +287,15 @@ static void a_claim_that_makes_no_sense_stops_no_other(void **state)
         world_create(world, "v1", "PersistentVolumeClaim", NS, json);
     }
     world_edit(world, claim("a"), drop_spec);
-    world_edit(world, claim("b"), want_too_many_labels);
+    world_edit(world, claim("b"), set_oversized_selector);
     add_volume(world, "v", "1Gi", "\"hostPath\":{\"path\":\"/v\"}");
     world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(",\"storageClassName\":\"\""));
     world_settle(world);
     assert_string_equal(text(world, claim("c"), "spec.volumeName"), "v");
-    assert_true(world_noted(world, "PersistentVolumeClaim/b Warning ProvisioningFailed"));
+    assert_true(world_has_event(world, "PersistentVolumeClaim/b Warning ProvisioningFailed"));
 }
 
-static void ask_twice(struct tt_object *set)
+static void duplicate_template(struct tt_object *set)
 {
     yyjson_mut_val *claims = tt_json_mut_get(set->root, "spec.volumeClaimTemplates");
     assert_true(
@@ -322,7 +322,7 @@ static void a_stateful_set_keeps_its_claims(void **state)
     assert_string_equal(text(world, claim("data-s-0"), "metadata.labels.app"), "x");
     (void)snprintf(name, sizeof name, "%s",
                    text(world, world_ref("", "pods", NS, "s-0"), "spec.nodeName"));
-    leave(world, "s-0");
+    force_delete_pod(world, "s-0");
     world_settle(world);
     assert_string_equal(text(world, world_ref("", "pods", NS, "s-0"), "spec.nodeName"), name);
 }
@@ -349,13 +349,13 @@ static void two_templates_of_one_name_are_one_claim(void **state)
     add_class(world, "Delete");
     world_create(world, "apps/v1", "StatefulSet", NS, stateful_set);
     assert_true(is_valid(world, set));
-    world_edit(world, set, ask_twice);
+    world_edit(world, set, duplicate_template);
     assert_false(is_valid(world, set));
     world_settle(world);
     assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "Bound");
 }
 
-static void a_claim_made_anew_does_not_keep_the_old_data(void **state)
+static void recreated_claim_gets_a_new_volume(void **state)
 {
     struct world *world = *state;
     char name[64];
@@ -364,7 +364,7 @@ static void a_claim_made_anew_does_not_keep_the_old_data(void **state)
     world_settle(world);
     (void)snprintf(name, sizeof name, "%s", text(world, claim("data-s-0"), "spec.volumeName"));
     world_delete(world, claim("data-s-0"));
-    leave(world, "s-0");
+    force_delete_pod(world, "s-0");
     world_settle(world);
     world->now_ms += 60000; /* the StatefulSet is requeued */
     world_settle(world);
@@ -379,7 +379,7 @@ static void allow_no_claims(struct tt_object *quota)
                                 TT_STR("0")));
 }
 
-static void a_claim_that_a_quota_refuses_is_mentioned(void **state)
+static void claim_rejected_by_quota_is_reported(void **state)
 {
     struct world *world = *state;
     add_class(world, "Delete");
@@ -391,25 +391,25 @@ static void a_claim_that_a_quota_refuses_is_mentioned(void **state)
     world_settle(world);
     assert_string_equal(text(world, claim("data-s-0"), "status.phase"), "-");
     assert_true(
-        world_noted(world, "StatefulSet/s Warning FailedCreate Error creating claim data-s-0: "));
+        world_has_event(world, "StatefulSet/s Warning FailedCreate Error creating claim data-s-0: "));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_claim_gets_its_volume_where_its_first_pod_goes, setup,
+        cmocka_unit_test_setup_teardown(volume_is_provisioned_on_the_first_pods_node, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_is_to_be_kept_outlives_its_claim, setup, teardown),
-        cmocka_unit_test_setup_teardown(volumes_made_by_hand_are_taken_by_size_and_kept, setup,
+        cmocka_unit_test_setup_teardown(retained_volume_outlives_its_claim, setup, teardown),
+        cmocka_unit_test_setup_teardown(static_volumes_are_matched_by_size_and_kept, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(pods_wait_for_claims_that_are_not_there, setup, teardown),
+        cmocka_unit_test_setup_teardown(pods_wait_for_missing_claims, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stateful_set_keeps_its_claims, setup, teardown),
         cmocka_unit_test_setup_teardown(two_templates_of_one_name_are_one_claim, setup, teardown),
-        cmocka_unit_test_setup_teardown(data_stays_while_a_pod_writes_there, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_claim_that_a_quota_refuses_is_mentioned, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_claim_made_anew_does_not_keep_the_old_data, setup,
+        cmocka_unit_test_setup_teardown(volume_is_not_deleted_while_a_pod_uses_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(claim_rejected_by_quota_is_reported, setup, teardown),
+        cmocka_unit_test_setup_teardown(recreated_claim_gets_a_new_volume, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_claim_that_makes_no_sense_stops_no_other, setup,
+        cmocka_unit_test_setup_teardown(invalid_claim_does_not_block_others, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

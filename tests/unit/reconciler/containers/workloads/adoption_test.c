@@ -48,23 +48,23 @@ struct census {
 
 static int count_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
-    struct census *census = ctx;
+    struct census *tally = ctx;
     struct tt_str unused;
     (void)err;
     if (tt_view_is_deleting(pod) ||
-        (census->app != NULL &&
-         !tt_str_eq_c(tt_view_str(pod, "metadata.labels.app"), census->app))) {
+        (tally->app != NULL &&
+         !tt_str_eq_c(tt_view_str(pod, "metadata.labels.app"), tally->app))) {
         return 0;
     }
-    if (census->count < 64) {
-        (void)snprintf(census->names[census->count], 64, "%.*s", TT_STR_ARG(pod->ref.name));
+    if (tally->count < 64) {
+        (void)snprintf(tally->names[tally->count], 64, "%.*s", TT_STR_ARG(pod->ref.name));
     }
-    census->count++;
-    census->controlled += tt_view_controller(pod, &unused, &unused, &unused);
+    tally->count++;
+    tally->controlled += tt_view_controller(pod, &unused, &unused, &unused);
     return 0;
 }
 
-static void take_census(struct world *world, const char *app, struct census *ret)
+static void tally_pods(struct world *world, const char *app, struct census *ret)
 {
     struct tt_pass *pass = world_pass(world);
     const struct tt_object_ref pods = {.resource = TT_STR("pods")};
@@ -90,7 +90,7 @@ static void label(struct world *world, const char *name, const char *app)
 static void a_pod_that_is_relabelled_is_adopted(void **state)
 {
     struct world *world = *state;
-    struct census census;
+    struct census tally;
     world_create(world, "v1", "Pod", "default",
                  "{\"metadata\":{\"name\":\"alone\",\"labels\":{\"app\":\"none\"}},\"spec\":{"
                  "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}");
@@ -99,30 +99,30 @@ static void a_pod_that_is_relabelled_is_adopted(void **state)
     world_settle(world);
     label(world, "alone", "red");
     world_settle(world);
-    take_census(world, "red", &census);
-    assert_int_equal(census.count, REPLICAS); /* one of the four was deleted */
-    assert_int_equal(census.controlled, REPLICAS);
-    label(world, census.names[0], "blue"); /* released by one, adopted by the other */
+    tally_pods(world, "red", &tally);
+    assert_int_equal(tally.count, REPLICAS); /* one of the four was deleted */
+    assert_int_equal(tally.controlled, REPLICAS);
+    label(world, tally.names[0], "blue"); /* released by one, adopted by the other */
     world_settle(world);
-    take_census(world, "blue", &census);
-    assert_int_equal(census.controlled, REPLICAS);
-    take_census(world, "red", &census);
-    assert_int_equal(census.controlled, REPLICAS);
+    tally_pods(world, "blue", &tally);
+    assert_int_equal(tally.controlled, REPLICAS);
+    tally_pods(world, "red", &tally);
+    assert_int_equal(tally.controlled, REPLICAS);
 }
 
-static void whatever_is_relabelled_every_set_is_whole(void **state)
+static void sets_stay_complete_under_random_relabelling(void **state)
 {
     struct world *world = *state;
     struct tt_rng rng;
-    struct census census;
+    struct census tally;
     tt_rng_seed(&rng, 5);
     add_set(world, "Deployment", "red", "red");
     add_set(world, "ReplicaSet", "blue", "blue");
     world_settle(world);
     for (int i = 0; i < STEPS; i++) {
-        take_census(world, NULL, &census);
-        const char *name = census.names[tt_rng_below(&rng, census.count < 64 ? census.count : 64)];
-        if (tt_rng_below(&rng, 4) == 0 || census.count > 30) {
+        tally_pods(world, NULL, &tally);
+        const char *name = tally.names[tt_rng_below(&rng, tally.count < 64 ? tally.count : 64)];
+        if (tt_rng_below(&rng, 4) == 0 || tally.count > 30) {
             world_delete(world, world_ref("", "pods", "default", name));
         } else {
             label(world, name, apps[tt_rng_below(&rng, 3)]);
@@ -131,10 +131,10 @@ static void whatever_is_relabelled_every_set_is_whole(void **state)
             continue; /* several changes at once */
         }
         world_settle(world);
-        take_census(world, "red", &census);
-        assert_true(census.controlled >= REPLICAS);
-        take_census(world, "blue", &census);
-        assert_int_equal(census.controlled, REPLICAS);
+        tally_pods(world, "red", &tally);
+        assert_true(tally.controlled >= REPLICAS);
+        tally_pods(world, "blue", &tally);
+        assert_int_equal(tally.controlled, REPLICAS);
     }
 }
 
@@ -142,7 +142,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_pod_that_is_relabelled_is_adopted, setup, teardown),
-        cmocka_unit_test_setup_teardown(whatever_is_relabelled_every_set_is_whole, setup, teardown),
+        cmocka_unit_test_setup_teardown(sets_stay_complete_under_random_relabelling, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -134,7 +134,7 @@ static void a_job_runs_until_enough_have_succeeded(void **state)
     assert_int_equal(end_pods(world, "Succeeded", 0, 9), 0); /* no more pods */
 }
 
-static void failures_are_counted_once_and_waited_after(void **state)
+static void failures_are_counted_once_and_back_off(void **state)
 {
     struct world *world = *state;
     char text[64];
@@ -167,7 +167,7 @@ static void shrink(struct tt_object *job)
     assert_true(tt_json_set(job->doc, job->root, "spec.parallelism", yyjson_mut_sint(job->doc, 2)));
 }
 
-static void an_indexed_job_made_smaller_still_runs_each_index(void **state)
+static void scaled_down_indexed_job_runs_each_index(void **state)
 {
     struct world *world = *state;
     char text[64];
@@ -184,7 +184,7 @@ static void an_indexed_job_made_smaller_still_runs_each_index(void **state)
     assert_true(job_is(world, "Complete", "CompletionsReached"));
 }
 
-static void an_index_fails_alone(void **state)
+static void indexes_fail_independently(void **state)
 {
     struct world *world = *state;
     char text[64];
@@ -201,7 +201,7 @@ static void an_index_fails_alone(void **state)
     assert_true(job_is(world, "Failed", "FailedIndexes"));
 }
 
-static void a_policy_tells_what_a_failure_means(void **state)
+static void pod_failure_policy_is_applied(void **state)
 {
     struct world *world = *state;
     char text[64];
@@ -249,7 +249,7 @@ static void resume(struct tt_object *job)
     assert_true(tt_json_set(job->doc, job->root, "spec.suspend", yyjson_mut_bool(job->doc, false)));
 }
 
-static void a_job_rests_and_goes_on_and_ends_in_time(void **state)
+static void job_suspends_resumes_and_hits_its_deadline(void **state)
 {
     struct world *world = *state;
     add_job(world, "\"suspend\":true,\"activeDeadlineSeconds\":60,\"ttlSecondsAfterFinished\":5,");
@@ -288,7 +288,7 @@ static void a_job_has_to_select_its_own_pods_and_no_others(void **state)
                        "\"image\":\"i\"}]}}}}",
                        selectors[i]);
         assert_int_equal(
-            tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+            tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
             0);
         /* The last Job is rejected only because its namespace does not exist. */
         assert_int_equal(tt_pass_create(pass, kind, TT_STR(NS), doc, NULL),
@@ -306,7 +306,7 @@ static size_t count_jobs(struct world *world)
     return count;
 }
 
-static void a_cron_job_makes_one_job_for_each_time(void **state)
+static void cron_job_creates_one_job_per_scheduled_time(void **state)
 {
     struct world *world = *state;
     world_create(
@@ -334,7 +334,7 @@ static void a_cron_job_makes_one_job_for_each_time(void **state)
 
 /* Creates a Job as `kubectl create job --from=cronjob/tick` does, with the name of the next
  * scheduled run. */
-static void make_by_hand(struct world *world)
+static void create_job_manually(struct world *world)
 {
     char json[1024];
     struct tt_pass *pass = world_pass(world);
@@ -353,7 +353,7 @@ static void make_by_hand(struct world *world)
     world_settle(world);
 }
 
-static void a_job_made_by_hand_stands_for_that_of_its_time(void **state)
+static void manual_job_counts_as_the_scheduled_run(void **state)
 {
     struct world *world = *state;
     world_create(
@@ -361,7 +361,7 @@ static void a_job_made_by_hand_stands_for_that_of_its_time(void **state)
         "{\"metadata\":{\"name\":\"tick\"},\"spec\":{\"schedule\":\"* * * * *\","
         "\"concurrencyPolicy\":\"Replace\",\"jobTemplate\":{\"spec\":{\"template\":{\"spec\":"
         "{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}}}}}");
-    make_by_hand(world);
+    create_job_manually(world);
     world->now_ms += 60000;
     world_settle(world);
     assert_int_equal(count_jobs(world), 1);
@@ -392,12 +392,12 @@ static void a_clock_that_ran_ahead_does_not_stop_a_cron_job(void **state)
     assert_int_equal(count_jobs(world), 1);
 }
 
-static void mend(struct tt_object *cron)
+static void fix_template(struct tt_object *cron)
 {
     assert_true(tt_json_remove_path(cron->root, "spec.jobTemplate.spec.manualSelector"));
 }
 
-static void a_refused_job_is_told_of_and_made_later(void **state)
+static void rejected_job_is_reported_and_created_later(void **state)
 {
     struct world *world = *state;
     world_create(world, "batch/v1", "CronJob", NS,
@@ -408,13 +408,13 @@ static void a_refused_job_is_told_of_and_made_later(void **state)
     world->now_ms += 60000;
     world_settle(world);
     assert_int_equal(count_jobs(world), 0);
-    assert_true(world_noted(world, "CronJob/tick Warning FailedCreate"));
-    world_edit(world, world_ref("batch", "cronjobs", NS, "tick"), mend);
+    assert_true(world_has_event(world, "CronJob/tick Warning FailedCreate"));
+    world_edit(world, world_ref("batch", "cronjobs", NS, "tick"), fix_template);
     world_settle(world);
     assert_int_equal(count_jobs(world), 1);
 }
 
-static void sets_of_indexes_come_back_as_they_were_written(void **state)
+static void index_sets_round_trip(void **state)
 {
     static const char *const texts[] = {"", "0", "0,2-5", "1,2", "0,2,4-9", "9"};
     TT_AUTO(tt_arena) arena = tt_arena_new(1 << 12, 1 << 16);
@@ -434,24 +434,24 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_job_runs_until_enough_have_succeeded, setup, teardown),
-        cmocka_unit_test_setup_teardown(failures_are_counted_once_and_waited_after, setup,
+        cmocka_unit_test_setup_teardown(failures_are_counted_once_and_back_off, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(an_indexed_job_numbers_its_pods, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_indexed_job_made_smaller_still_runs_each_index, setup,
+        cmocka_unit_test_setup_teardown(scaled_down_indexed_job_runs_each_index, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(an_index_fails_alone, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_policy_tells_what_a_failure_means, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_job_rests_and_goes_on_and_ends_in_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(indexes_fail_independently, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_failure_policy_is_applied, setup, teardown),
+        cmocka_unit_test_setup_teardown(job_suspends_resumes_and_hits_its_deadline, setup, teardown),
         cmocka_unit_test_setup_teardown(a_job_has_to_select_its_own_pods_and_no_others, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_cron_job_makes_one_job_for_each_time, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_job_made_by_hand_stands_for_that_of_its_time, setup,
+        cmocka_unit_test_setup_teardown(cron_job_creates_one_job_per_scheduled_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(manual_job_counts_as_the_scheduled_run, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(restarts_of_init_containers_are_failures, setup, teardown),
         cmocka_unit_test_setup_teardown(a_clock_that_ran_ahead_does_not_stop_a_cron_job, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_refused_job_is_told_of_and_made_later, setup, teardown),
-        cmocka_unit_test(sets_of_indexes_come_back_as_they_were_written),
+        cmocka_unit_test_setup_teardown(rejected_job_is_reported_and_created_later, setup, teardown),
+        cmocka_unit_test(index_sets_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

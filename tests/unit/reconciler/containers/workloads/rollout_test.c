@@ -21,7 +21,7 @@ static int64_t sum_available(const struct rollout_set *sets, size_t count)
 
 /* Simulates one step: each set takes its requested size, old pods stay available, and one new pod
  * becomes available. */
-static void obey(struct rollout_set *sets, size_t count)
+static void apply_step(struct rollout_set *sets, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         sets[i].replicas = sets[i].next;
@@ -52,7 +52,7 @@ static void every_rollout_ends_within_its_bounds(void **state)
                        sets[1].replicas + sets[2].replicas != 0) {
                     rollout_next(&limits, sets, 3);
                     assert_true(sets[0].next + sets[1].next + sets[2].next <= desired + surge);
-                    obey(sets, 3);
+                    apply_step(sets, 3);
                     assert_true(sum_available(sets, 3) >= desired - limits.unavailable_max);
                     assert_true(++steps < 100);
                 }
@@ -61,7 +61,7 @@ static void every_rollout_ends_within_its_bounds(void **state)
     }
 }
 
-static void broken_old_pods_go_first(void **state)
+static void unavailable_old_pods_are_removed_first(void **state)
 {
     (void)state;
     const struct rollout_limits limits = {.desired = 4, .surge_max = 1, .unavailable_max = 1};
@@ -87,7 +87,7 @@ static void a_rollout_whose_new_pods_never_come_up_stops_in_time(void **state)
     assert_int_equal(sets[1].replicas, 7);
 }
 
-static void recreate_waits_until_the_old_pods_are_gone(void **state)
+static void recreate_waits_until_old_pods_are_deleted(void **state)
 {
     (void)state;
     struct rollout_limits limits = {.desired = 3, .recreate = true, .old_pods = 2};
@@ -125,7 +125,7 @@ static void a_paused_rollout_without_pods_gets_some(void **state)
     assert_int_equal(sets[1].next, 0);
 }
 
-static void what_is_scaled_while_it_rolls_keeps_its_shares(void **state)
+static void scaling_during_a_rollout_is_proportional(void **state)
 {
     (void)state;
     struct rollout_limits limits = {
@@ -162,12 +162,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_rollout_ends_within_its_bounds),
-        cmocka_unit_test(broken_old_pods_go_first),
+        cmocka_unit_test(unavailable_old_pods_are_removed_first),
         cmocka_unit_test(a_rollout_whose_new_pods_never_come_up_stops_in_time),
-        cmocka_unit_test(recreate_waits_until_the_old_pods_are_gone),
+        cmocka_unit_test(recreate_waits_until_old_pods_are_deleted),
         cmocka_unit_test(a_paused_rollout_scales_in_proportion),
         cmocka_unit_test(a_paused_rollout_without_pods_gets_some),
-        cmocka_unit_test(what_is_scaled_while_it_rolls_keeps_its_shares),
+        cmocka_unit_test(scaling_during_a_rollout_is_proportional),
         cmocka_unit_test(percentages_round_towards_safety),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -75,7 +75,7 @@ static int visit(void *ctx, const struct tt_view *pod, struct tt_err *err)
         return 0;
     }
     assert_int_equal(tt_pass_edit(census->pass, pod, &object, NULL), 0);
-    assert_int_equal(tt_json_parse(census->pass->arena, TT_STR(ready), TT_JSON_DUPLICATES_REFUSE,
+    assert_int_equal(tt_json_parse(census->pass->arena, TT_STR(ready), TT_JSON_DUPLICATES_REJECT,
                                    NULL, &doc, NULL),
                      0);
     assert_true(tt_json_set(object.doc, object.root, "status.conditions",
@@ -529,9 +529,9 @@ static int evict(struct world *world, struct tt_str name, struct tt_err *err)
     assert_int_equal(tt_pass_edit(pass, &view, &pod, NULL), 0);
     int r = tt_admit_eviction(&admission, &pod, err);
     if (r == TT_OK) {
-        assert_int_equal(admission.also_count, 1); /* the budget */
-        memcpy(pass->also, admission.also, sizeof pass->also);
-        pass->also_count = admission.also_count;
+        assert_int_equal(admission.extra_op_count, 1); /* the budget */
+        memcpy(pass->side_writes, admission.extra_ops, sizeof pass->side_writes);
+        pass->side_write_count = admission.extra_op_count;
         assert_int_equal(tt_pass_delete(pass, &view, -1, NULL), 0);
         world_commit(world, pass);
         return r;

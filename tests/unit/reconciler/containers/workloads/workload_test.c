@@ -19,7 +19,7 @@ static void make_ready(struct tt_object *object)
     const char json[] = "{\"allocatable\":{\"cpu\":\"1\",\"memory\":\"1Gi\",\"pods\":\"110\"},"
                         "\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\"}]}";
     assert_int_equal(
-        tt_json_parse(object->arena, TT_STR(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), 0);
+        tt_json_parse(object->arena, TT_STR(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), 0);
     assert_true(tt_json_put(object->doc, object->root, TT_STR("status"),
                             tt_json_copy(object->doc, yyjson_mut_doc_get_root(doc))));
 }
@@ -127,7 +127,7 @@ static int run_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     const char json[] = "[{\"type\":\"Ready\",\"status\":\"True\",\"lastTransitionTime\":"
                         "\"2023-11-14T22:13:20Z\"}]";
     assert_int_equal(
-        tt_json_parse(pass->arena, TT_STR(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), 0);
+        tt_json_parse(pass->arena, TT_STR(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), 0);
     assert_true(tt_json_set(object.doc, object.root, "status.conditions",
                             tt_json_copy(object.doc, yyjson_mut_doc_get_root(doc))));
     assert_true(tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Running")));
@@ -166,10 +166,10 @@ static void a_deployment_gets_its_pods_placed_evenly(void **state)
     assert_int_equal(deployment_number(world, "status.availableReplicas"), 3);
     assert_int_equal(deployment_number(world, "status.observedGeneration"), 1);
     assert_true(
-        world_noted(world, "Deployment/web Normal ScalingReplicaSet Scaled up replica set web-"));
-    assert_true(world_noted(world, " from 0 to 3\n"));
-    assert_true(world_noted(world, " Normal SuccessfulCreate Created pod: web-"));
-    assert_true(world_noted(world, " Normal Scheduled Successfully assigned default/web-"));
+        world_has_event(world, "Deployment/web Normal ScalingReplicaSet Scaled up replica set web-"));
+    assert_true(world_has_event(world, " from 0 to 3\n"));
+    assert_true(world_has_event(world, " Normal SuccessfulCreate Created pod: web-"));
+    assert_true(world_has_event(world, " Normal Scheduled Successfully assigned default/web-"));
 }
 
 static void a_deleted_pod_is_replaced(void **state)
@@ -217,8 +217,8 @@ static void a_new_template_rolls_out_without_losing_availability(void **state)
     run_agents(world);
     assert_int_equal(census(world, NULL, "i:2").ready, 3);
     assert_int_equal(census(world, NULL, "i:1").total, 0);
-    assert_true(world_noted(world, " Normal SuccessfulDelete Deleted pod: web-"));
-    assert_true(world_noted(world, "Normal ScalingReplicaSet Scaled down replica set web-"));
+    assert_true(world_has_event(world, " Normal SuccessfulDelete Deleted pod: web-"));
+    assert_true(world_has_event(world, "Normal ScalingReplicaSet Scaled down replica set web-"));
     assert_int_equal(deployment_number(world, "status.updatedReplicas"), 3);
 }
 
@@ -363,7 +363,7 @@ static void pods_of_a_lost_node_run_elsewhere(void **state)
     size_t on_n1 = census(world, "n1", NULL).total;
     assert_true(on_n1 > 0);
     lose_n1(world, 4);
-    assert_true(world_noted(world, "Node/n1 Warning NodeNotReady "));
+    assert_true(world_has_event(world, "Node/n1 Warning NodeNotReady "));
     lose_n1(world, 99);
     assert_int_equal(census(world, "n1", NULL).total, on_n1); /* for five minutes */
     lose_n1(world, 2);
@@ -371,10 +371,10 @@ static void pods_of_a_lost_node_run_elsewhere(void **state)
     assert_int_equal(census(world, "n2", NULL).total, 3);
     assert_int_equal(census(world, "n1", NULL).deleting, on_n1);
     assert_true(
-        world_noted(world, " Normal TaintManagerEviction Marking for deletion Pod default/"));
+        world_has_event(world, " Normal TaintManagerEviction Marking for deletion Pod default/"));
     world_edit(world, world_ref("coordination.k8s.io", "leases", "kube-node-lease", "n1"), renew);
     world_settle(world);
-    assert_true(world_noted(world, "Node/n1 Normal NodeReady "));
+    assert_true(world_has_event(world, "Node/n1 Normal NodeReady "));
 }
 
 static void add_tolerating_pod(struct world *world, const char *name, const char *seconds)
@@ -483,7 +483,7 @@ static void nothing_leaves_when_most_nodes_fall_silent_together(void **state)
     run_agents(world);
     only_hear(world, all, 3, 2);
     only_hear(world, &all[2], 1, 130); /* two of three, for longer than pods tolerate it */
-    assert_true(world_noted(world, "Node/n1 Warning EvictionStopped 2 nodes fell silent together"));
+    assert_true(world_has_event(world, "Node/n1 Warning EvictionStopped 2 nodes fell silent together"));
     assert_int_equal(census(world, NULL, NULL).deleting, 0);
     only_hear(world, NULL, 0, 130); /* all */
     assert_int_equal(census(world, NULL, NULL).deleting, 0);
@@ -492,8 +492,8 @@ static void nothing_leaves_when_most_nodes_fall_silent_together(void **state)
     only_hear(world, all, 2, 90);
     only_hear(world, all, 3, 130);
     assert_int_equal(census(world, NULL, NULL).deleting, 0);
-    assert_true(world_noted(world, "Node/n3 Normal NodeReady "));
-    assert_false(world_noted(world, "TaintManagerEviction"));
+    assert_true(world_has_event(world, "Node/n3 Normal NodeReady "));
+    assert_false(world_has_event(world, "TaintManagerEviction"));
 }
 
 /* Time in which no server ran, or another led, is not held against a node. */
@@ -522,7 +522,7 @@ static void taint(struct tt_object *object)
     yyjson_mut_doc *doc;
     const char json[] = "[{\"key\":\"repair\",\"effect\":\"NoExecute\"}]";
     assert_int_equal(
-        tt_json_parse(object->arena, TT_STR(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), 0);
+        tt_json_parse(object->arena, TT_STR(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), 0);
     assert_true(tt_json_set(object->doc, object->root, "spec.taints",
                             tt_json_copy(object->doc, yyjson_mut_doc_get_root(doc))));
 }
@@ -598,15 +598,15 @@ static void a_pod_that_fits_nowhere_says_why(void **state)
     tt_pass_free(pass);
     const char line[] =
         "Pod/big Warning FailedScheduling 0/2 nodes are available: 2 had too little";
-    assert_true(world_noted(world, line));
-    tt_buf_reset(&world->notes);
+    assert_true(world_has_event(world, line));
+    tt_buf_reset(&world->events);
     add_node(world, "n0"); /* the count of nodes changes, so it is told once more, and only once */
     world_settle(world);
     world_edit(world, world_ref("", "nodes", "", "n2"), make_ready); /* a reason to look again */
     world_settle(world);
-    assert_true(world_noted(world, "FailedScheduling 0/3 nodes"));
-    ptrdiff_t first = tt_str_find_str(tt_buf_view(&world->notes), TT_STR("FailedScheduling 0/3"));
-    struct tt_str rest = tt_str_skip(tt_buf_view(&world->notes), (size_t)first + 1);
+    assert_true(world_has_event(world, "FailedScheduling 0/3 nodes"));
+    ptrdiff_t first = tt_str_find_str(tt_buf_view(&world->events), TT_STR("FailedScheduling 0/3"));
+    struct tt_str rest = tt_str_skip(tt_buf_view(&world->events), (size_t)first + 1);
     assert_true(tt_str_find_str(rest, TT_STR("FailedScheduling 0/3")) < 0);
 }
 
@@ -635,9 +635,9 @@ static void absurd_requests_fit_nowhere(void **state)
 {
     struct world *world = *state;
     add_greedy_pod(world, "memory", "\"memory\":\"7Ei\"", NULL);
-    assert_true(world_noted(world, "0/2 nodes are available: 2 had too little free memory"));
+    assert_true(world_has_event(world, "0/2 nodes are available: 2 had too little free memory"));
     add_greedy_pod(world, "cpu", "\"cpu\":\"9e15\"", NULL);
-    assert_true(world_noted(world, "0/2 nodes are available: 2 had too little free cpu"));
+    assert_true(world_has_event(world, "0/2 nodes are available: 2 had too little free cpu"));
     assert_int_equal(census(world, NULL, NULL).bound, 0);
 }
 
@@ -648,7 +648,7 @@ static void a_node_of_absurd_pods_is_full(void **state)
     add_greedy_pod(world, "b", "\"memory\":\"3500Pi\"", "n1");
     add_greedy_pod(world, "c", "\"memory\":\"512Mi\"", "n2"); /* full too */
     add_greedy_pod(world, "small", "\"memory\":\"1Mi\"", NULL);
-    assert_true(world_noted(world, "0/2 nodes are available: 2 had too little free memory"));
+    assert_true(world_has_event(world, "0/2 nodes are available: 2 had too little free memory"));
 }
 
 static void make_vast(struct tt_object *object)
@@ -726,11 +726,11 @@ static void nothing_is_created_in_a_namespace_that_ends(void **state)
     struct tt_pass *pass = world_pass(world);
     yyjson_mut_doc *doc;
     assert_int_equal(tt_json_parse(pass->arena, TT_STR("{\"metadata\":{\"name\":\"b\"}}"),
-                                   TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL),
+                                   TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL),
                      0);
     const struct tt_kind *kind = tt_kinds_kind(pass->kinds, TT_STR("v1"), TT_STR("ConfigMap"));
     assert_int_equal(tt_pass_create(pass, kind, TT_STR("shop"), doc, &err), TT_EFORBIDDEN);
-    assert_true(pass->ns_is_ending); /* the engine lets the key rest */
+    assert_true(pass->ns_is_terminating); /* the engine lets the key rest */
     assert_int_equal(pass->write_count, 0);
     tt_pass_free(pass);
 }

@@ -71,8 +71,8 @@ static void fake_cancel(struct tt_effector *self, struct tt_effect_call *call)
     say(call, TT_ETIMEOUT);
 }
 
-static int fake_foresee(struct tt_effector *self, const struct tt_forecast_subject *about,
-                        struct tt_effect_question *question, struct tt_err *err)
+static int fake_foresee(struct tt_effector *self, const struct tt_preview_subject *about,
+                        struct tt_effect_preview_request *question, struct tt_err *err)
 {
     (void)self;
     (void)err;
@@ -88,12 +88,12 @@ static struct fake *fake_new(const char *class)
     assert_int_equal(pthread_mutex_init(&fake->lock, NULL), 0);
     fake->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,
-                                      .share_max = SHARE_MAX,
+                                      .namespace_max = SHARE_MAX,
                                       .starts_per_s = 100000,
                                       .start = fake_start,
                                       .cancel = fake_cancel,
-                                      .foresees = class,
-                                      .foresee = fake_foresee};
+                                      .preview_group = class,
+                                      .prepare_preview = fake_foresee};
     return fake;
 }
 
@@ -206,7 +206,7 @@ static size_t count(struct fake *fake, const size_t *counter)
 static void what_is_wanted_is_done_and_its_end_is_in_the_row(void **state)
 {
     struct fixture *f = *state;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     want(f, "a", 1, "fake");
     COMES(count(f->fake, &f->fake->started) == 1);
     assert_true(says(f, "a", "\"state\":\"open\""));
@@ -221,7 +221,7 @@ static void what_nobody_waits_for_any_more_is_told_to_end(void **state)
 {
     struct fixture *f = *state;
     const struct tt_txn_op remove = {.kind = TT_OP_DELETE, .key = TT_STR("t/effects/a")};
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     want(f, "a", 1, "fake");
     COMES(count(f->fake, &f->fake->started) == 1);
     change(f, &remove);
@@ -236,7 +236,7 @@ static void what_takes_too_long_is_told_to_end(void **state)
     char code[32];
     (void)snprintf(code, sizeof code, "\"code\":%d,", TT_ETIMEOUT);
     f->timeout_ms = 30;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     want(f, "a", 1, "fake");
     COMES(count(f->fake, &f->fake->cancelled) == 1);
     COMES(says(f, "a", "\"state\":\"done\""));
@@ -247,13 +247,13 @@ static void nothing_is_done_without_the_leadership(void **state)
 {
     struct fixture *f = *state;
     want(f, "a", 1, "fake");
-    tt_effects_lead(f->effects, 1); /* it finds what nobody offered it */
+    tt_effects_set_term(f->effects, 1); /* it finds what nobody offered it */
     COMES(count(f->fake, &f->fake->started) == 1);
     say(f->fake->open[0], TT_OK);
     COMES(says(f, "a", "\"state\":\"done\""));
 }
 
-static void is_foreseen(struct tt_forecast *forecast)
+static void is_foreseen(struct tt_preview *forecast)
 {
     *(bool *)forecast->ctx = true;
 }
@@ -263,8 +263,8 @@ static void forecasts_need_no_leader_and_leave_no_row(void **state)
 {
     enum { PARTS = 20 };
     struct fixture *f = *state;
-    struct tt_forecaster *forecaster = tt_effects_forecaster(f->effects);
-    struct tt_forecast *forecast = tt_forecast_new(1 << 20);
+    struct tt_previewer *forecaster = tt_effects_previewer(f->effects);
+    struct tt_preview *forecast = tt_preview_new(1 << 20);
     struct tt_mailbox *reply = tt_loop_mailbox(f->loop);
     bool is_done = false;
     forecast->reply = reply;
@@ -273,18 +273,18 @@ static void forecasts_need_no_leader_and_leave_no_row(void **state)
     for (size_t i = 0; i <= PARTS; i++) {
         const struct tt_object_ref ref = {.group = i < PARTS ? TT_STR("fake") : TT_STR("apps"),
                                           .name = TT_STR("x")};
-        const struct tt_forecast_subject about = {.ref = &ref};
+        const struct tt_preview_subject about = {.ref = &ref};
         assert_int_equal(forecaster->add(forecaster, forecast, &about, NULL), 0);
     }
-    assert_int_equal(forecaster->ask(forecaster, forecast), 0);
+    assert_int_equal(forecaster->submit(forecaster, forecast), 0);
     for (size_t i = 0; i < PARTS; i++) {
         COMES(count(f->fake, &f->fake->started) > i);
         say(f->fake->open[i], i == 0 ? TT_EINVALID : TT_OK);
     }
     COMES((tt_mailbox_drain(reply), is_done));
     size_t answered = 0;
-    for (const struct tt_forecast_part *part = forecast->first; part != NULL; part = part->next) {
-        assert_true(part->is_answered);
+    for (const struct tt_preview_item *part = forecast->first; part != NULL; part = part->next) {
+        assert_true(part->has_response);
         assert_int_equal(part->code, answered == 0 ? TT_EINVALID : TT_OK);
         assert_true(tt_str_eq_c(part->text, answered == 0 ? "so" : "{\"it\":\"is\"}"));
         answered++;
@@ -292,59 +292,59 @@ static void forecasts_need_no_leader_and_leave_no_row(void **state)
     assert_int_equal(answered, PARTS);
     assert_int_equal(count(f->other, &f->other->started), 0);
     assert_false(says(f, "asked", ""));
-    tt_forecast_free(forecast);
+    tt_preview_free(forecast);
 }
 
 /* Each holds memory for as long as a provider takes. */
 static void there_are_so_many_forecasts_at_a_time(void **state)
 {
-    enum { MAX = QUESTIONS_FORECASTS_MAX };
+    enum { MAX = PREVIEWS_MAX };
     struct fixture *f = *state;
-    struct tt_forecaster *forecaster = tt_effects_forecaster(f->effects);
+    struct tt_previewer *forecaster = tt_effects_previewer(f->effects);
     struct tt_mailbox *reply = tt_loop_mailbox(f->loop);
     const struct tt_object_ref ref = {.group = TT_STR("fake"), .name = TT_STR("x")};
-    const struct tt_forecast_subject about = {.ref = &ref};
-    struct tt_forecast *all[MAX + 1];
+    const struct tt_preview_subject about = {.ref = &ref};
+    struct tt_preview *all[MAX + 1];
     bool is_done[MAX + 1] = {false};
     for (size_t i = 0; i <= MAX; i++) {
-        all[i] = tt_forecast_new(1 << 20);
+        all[i] = tt_preview_new(1 << 20);
         all[i]->user = i % 2 == 0 ? TT_STR("a") : TT_STR("b");
         all[i]->reply = reply;
         all[i]->done = is_foreseen;
         all[i]->ctx = &is_done[i];
         assert_int_equal(forecaster->add(forecaster, all[i], &about, NULL), 0);
-        assert_int_equal(forecaster->ask(forecaster, all[i]), i < MAX ? TT_OK : TT_EBUSY);
+        assert_int_equal(forecaster->submit(forecaster, all[i]), i < MAX ? TT_OK : TT_EBUSY);
     }
     for (size_t i = 0; i <= MAX; i++) {
         COMES(count(f->fake, &f->fake->started) > i);
         say(f->fake->open[i], TT_OK);
         COMES((tt_mailbox_drain(reply), is_done[i]));
-        assert_int_equal(i == 0 ? forecaster->ask(forecaster, all[MAX]) : TT_OK, TT_OK);
+        assert_int_equal(i == 0 ? forecaster->submit(forecaster, all[MAX]) : TT_OK, TT_OK);
     }
     for (size_t i = 0; i <= MAX; i++) {
-        tt_forecast_free(all[i]);
+        tt_preview_free(all[i]);
     }
 }
 
 /* Providers may be slow: whoever waits for them does not keep everybody else waiting. */
 static void a_user_has_half_of_the_forecasts(void **state)
 {
-    enum { HALF = QUESTIONS_FORECASTS_MAX / 2 };
+    enum { HALF = PREVIEWS_MAX / 2 };
     struct fixture *f = *state;
-    struct tt_forecaster *forecaster = tt_effects_forecaster(f->effects);
+    struct tt_previewer *forecaster = tt_effects_previewer(f->effects);
     struct tt_mailbox *reply = tt_loop_mailbox(f->loop);
     const struct tt_object_ref ref = {.group = TT_STR("fake"), .name = TT_STR("x")};
-    const struct tt_forecast_subject about = {.ref = &ref};
-    struct tt_forecast *all[HALF + 2];
+    const struct tt_preview_subject about = {.ref = &ref};
+    struct tt_preview *all[HALF + 2];
     bool is_done[HALF + 2] = {false};
     for (size_t i = 0; i < HALF + 2; i++) {
-        all[i] = tt_forecast_new(1 << 20);
+        all[i] = tt_preview_new(1 << 20);
         all[i]->user = i <= HALF ? TT_STR("a") : TT_STR("b");
         all[i]->reply = reply;
         all[i]->done = is_foreseen;
         all[i]->ctx = &is_done[i];
         assert_int_equal(forecaster->add(forecaster, all[i], &about, NULL), 0);
-        assert_int_equal(forecaster->ask(forecaster, all[i]), 0);
+        assert_int_equal(forecaster->submit(forecaster, all[i]), 0);
     }
     COMES((tt_mailbox_drain(reply), is_done[HALF]));
     COMES(count(f->fake, &f->fake->started) == HALF + 1);
@@ -356,24 +356,24 @@ static void a_user_has_half_of_the_forecasts(void **state)
     }
     for (size_t i = 0; i < HALF + 2; i++) {
         COMES((tt_mailbox_drain(reply), is_done[i]));
-        assert_true(all[i]->is_refused == (i == HALF));
-        tt_forecast_free(all[i]);
+        assert_true(all[i]->is_rejected == (i == HALF));
+        tt_preview_free(all[i]);
     }
 }
 
 static void the_next_leader_goes_on_and_is_told_to_ask_first(void **state)
 {
     struct fixture *f = *state;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     want(f, "a", 1, "fake");
     COMES(count(f->fake, &f->fake->started) == 1);
     tt_direct_lead(f->direct, false);
-    tt_effects_lead(f->effects, 0);
+    tt_effects_set_term(f->effects, 0);
     COMES(count(f->fake, &f->fake->cancelled) == 1);
     COMES(tt_effects_running(f->effects) == 0);
     assert_true(says(f, "a", "\"state\":\"open\"")); /* the end of a lost leadership is not told */
     tt_direct_lead(f->direct, true);
-    tt_effects_lead(f->effects, 2);
+    tt_effects_set_term(f->effects, 2);
     COMES(count(f->fake, &f->fake->started) == 2);
     assert_int_equal(count(f->fake, &f->fake->repeated), 1);
     assert_string_equal(f->fake->token, "token-of-a");
@@ -389,10 +389,10 @@ static void who_leads_no_more_does_nothing(void **state)
     struct fixture *f = *state;
     tt_direct_lead(f->direct, false);
     tt_direct_lead(f->direct, true); /* term 2, of which the dispatcher has not heard */
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     want(f, "old", 1, "fake");
     want(f, "new", 2, "fake");
-    tt_effects_lead(f->effects, 2);
+    tt_effects_set_term(f->effects, 2);
     COMES(count(f->fake, &f->fake->started) == 2);
     assert_int_equal(count(f->fake, &f->fake->repeated), 1);
     assert_int_equal(count(f->fake, &f->fake->cancelled), 0);
@@ -405,7 +405,7 @@ static void a_class_has_its_own_bound(void **state)
 {
     struct fixture *f = *state;
     char id[16];
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     for (int i = 0; i < 10; i++) {
         (void)snprintf(id, sizeof id, "e%d", i);
         want(f, id, 1, "fake");
@@ -427,7 +427,7 @@ static void a_class_begins_so_many_calls_a_second(void **state)
     char id[16];
     f->fake->ends_at_once = true;
     f->fake->base.starts_per_s = 50;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     uint64_t begin_ms = tt_clock_ms(tt_clock_real());
     for (int i = 0; i < 11; i++) {
         (void)snprintf(id, sizeof id, "e%d", i);
@@ -447,7 +447,7 @@ static void assert_last_token(struct fake *fake, const char *expected)
 static void who_has_used_up_its_share_holds_nobody_up(void **state)
 {
     struct fixture *f = *state;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     want(f, "a", 1, "fake");
     want(f, "b", 1, "fake");
     want(f, "c", 1, "fake"); /* waits for a or b */
@@ -466,7 +466,7 @@ static void who_has_used_up_its_share_holds_nobody_up(void **state)
 static void a_result_that_cannot_be_written_is_written_later(void **state)
 {
     struct fixture *f = *state;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     want(f, "a", 1, "fake");
     COMES(count(f->fake, &f->fake->started) == 1);
     tt_direct_fail_next(f->direct, 3, TT_ENOSPACE);
@@ -480,7 +480,7 @@ static void many_are_all_done_once(void **state)
     struct fixture *f = *state;
     char id[16];
     f->fake->ends_at_once = true;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     for (int i = 0; i < 50; i++) {
         (void)snprintf(id, sizeof id, "m%d", i);
         want(f, id, 1, "fake");
@@ -523,7 +523,7 @@ static void none_of_very_many_is_forgotten(void **state)
     struct fixture *f = *state;
     commit_very_many(f);
     f->fake->ends_at_once = true;
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     COMES(count(f->fake, &f->fake->started) == BATCHES * BATCH);
 }
 
@@ -532,7 +532,7 @@ static void what_is_slow_leaves_room_for_other_classes(void **state)
     struct fixture *f = *state;
     commit_very_many(f);
     want(f, "z", 1, "other"); /* the last one in the store */
-    tt_effects_lead(f->effects, 1);
+    tt_effects_set_term(f->effects, 1);
     COMES(count(f->other, &f->other->started) == 1);
 }
 

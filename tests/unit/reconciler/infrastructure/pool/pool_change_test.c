@@ -412,7 +412,7 @@ static void a_name_that_is_too_long_for_a_label_is_refused(void **state)
         struct tt_err err;
         tt_err_init(&err);
         assert_int_equal(
-            tt_json_parse(pass->arena, tt_str_c(text), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, &err),
+            tt_json_parse(pass->arena, tt_str_c(text), TT_JSON_DUPLICATES_REJECT, NULL, &doc, &err),
             0);
         assert_int_equal(tt_pass_create(pass, tt_pass_kind(pass, &ref), ref.ns, doc, &err),
                          size == 63 ? TT_OK : TT_EINVALID);

@@ -26,33 +26,33 @@ static const struct {
     bool wants_new;
     int64_t leaving;
 } cases[] = {
-    {"an empty pool is filled", 2, "", true, POOL_NOBODY},
-    {"all at a time", 3, "cc", true, POOL_NOBODY},
-    {"and is waited for", 3, "cij", false, POOL_NOBODY},
-    {"a full one is left alone", 2, "ss", false, POOL_NOBODY},
-    {"one that may come back is waited for", 2, "sf", false, POOL_NOBODY},
-    {"a failed one is replaced", 2, "sX", true, POOL_NOBODY},
-    {"it stays while the new one is made", 2, "sXc", false, POOL_NOBODY},
-    {"and installed", 2, "sXi", false, POOL_NOBODY},
-    {"and joins", 2, "sXj", false, POOL_NOBODY},
+    {"an empty pool is filled", 2, "", true, POOL_NO_MEMBER},
+    {"all at a time", 3, "cc", true, POOL_NO_MEMBER},
+    {"and is waited for", 3, "cij", false, POOL_NO_MEMBER},
+    {"a full one is left alone", 2, "ss", false, POOL_NO_MEMBER},
+    {"one that may come back is waited for", 2, "sf", false, POOL_NO_MEMBER},
+    {"a failed one is replaced", 2, "sX", true, POOL_NO_MEMBER},
+    {"it stays while the new one is made", 2, "sXc", false, POOL_NO_MEMBER},
+    {"and installed", 2, "sXi", false, POOL_NO_MEMBER},
+    {"and joins", 2, "sXj", false, POOL_NO_MEMBER},
     {"then it goes", 2, "sXs", false, 1},
-    {"and nothing follows", 2, "sls", false, POOL_NOBODY},
+    {"and nothing follows", 2, "sls", false, POOL_NO_MEMBER},
     {"one that comes back in time is kept, and the new one is not needed", 2, "s!sc", false, 2},
     {"one that comes back late goes, not its successor", 2, "s!ss", false, 1},
-    {"of two that failed one is replaced", 2, "XXc", false, POOL_NOBODY},
+    {"of two that failed one is replaced", 2, "XXc", false, POOL_NO_MEMBER},
     {"after the other", 2, "XXs", true, 1},
     {"also when successors fail", 2, "sXX", true, 2},
-    {"one that fails before it has served is waited for", 1, "Xi", false, POOL_NOBODY},
+    {"one that fails before it has served is waited for", 1, "Xi", false, POOL_NO_MEMBER},
     {"a single one is replaced the same way", 1, "Xs", false, 0},
-    {"a new template replaces one", 2, "SS", true, POOL_NOBODY},
-    {"after the other, which serves until then", 2, "SSj", false, POOL_NOBODY},
+    {"a new template replaces one", 2, "SS", true, POOL_NO_MEMBER},
+    {"after the other, which serves until then", 2, "SSj", false, POOL_NO_MEMBER},
     {"once the new one serves", 2, "SSs", true, 1},
     {"what was being made from the old one is given up", 2, "ssC", false, 2},
     {"also before another is made", 2, "SfC", false, 2},
     {"fewer are wanted", 1, "sss", false, 2},
     {"those that have yet to serve go first", 1, "scs", false, 1},
-    {"one that cannot be made is made elsewhere", 2, "s?", true, POOL_NOBODY},
-    {"and stays while that one is made", 2, "s?c", false, POOL_NOBODY},
+    {"one that cannot be made is made elsewhere", 2, "s?", true, POOL_NO_MEMBER},
+    {"and stays while that one is made", 2, "s?c", false, POOL_NO_MEMBER},
     {"until it serves", 2, "s?s", false, 1},
     {"none is wanted, nor one that cannot be made", 0, "?", false, 0},
     {"none is wanted", 0, "s", false, 0},
@@ -85,12 +85,12 @@ static void each_pool_has_its_next_step(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct pool_member members[MEMBERS_MAX + 1];
-        const struct pool_wish wish = {cases[i].replicas, 1, true};
+        const struct pool_desired wish = {cases[i].replicas, 1, true};
         size_t count = read_members(cases[i].members, members);
-        struct pool_choice choice = pool_decide(&wish, members, count);
-        if (choice.wants_new != cases[i].wants_new || choice.leaving != cases[i].leaving) {
+        struct pool_decision choice = pool_decide(&wish, members, count);
+        if (choice.needs_new != cases[i].wants_new || choice.leaving != cases[i].leaving) {
             fail_msg("%s (%s): new %d, leaving %d", cases[i].what, cases[i].members,
-                     choice.wants_new, (int)choice.leaving);
+                     choice.needs_new, (int)choice.leaving);
         }
     }
 }
@@ -107,18 +107,18 @@ static void no_decision_takes_one_that_is_needed(void **state)
             text[i] = letters[rest % 8];
         }
         struct pool_member members[MEMBERS_MAX + 1];
-        const struct pool_wish wish = {.replicas = 2, .preparing_max = 1};
+        const struct pool_desired wish = {.replicas = 2, .max_replacements = 1};
         size_t count = read_members(text, members), serving = 0;
-        struct pool_choice choice = pool_decide(&wish, members, count);
+        struct pool_decision choice = pool_decide(&wish, members, count);
         for (size_t i = 0; i < count; i++) {
             serving += members[i].step == POOL_SERVING && (int64_t)i != choice.leaving;
         }
         bool takes_one =
-            choice.leaving != POOL_NOBODY && members[choice.leaving].step == POOL_SERVING;
+            choice.leaving != POOL_NO_MEMBER && members[choice.leaving].step == POOL_SERVING;
         if (takes_one && serving < wish.replicas) {
             fail_msg("%s: %d leaves, %zu serve", text, (int)choice.leaving, serving);
         }
-        if (choice.wants_new && choice.leaving == POOL_NOBODY && count >= 2 * wish.replicas + 1) {
+        if (choice.needs_new && choice.leaving == POOL_NO_MEMBER && count >= 2 * wish.replicas + 1) {
             fail_msg("%s: it grows", text);
         }
     }
@@ -127,18 +127,18 @@ static void no_decision_takes_one_that_is_needed(void **state)
 static void where_nothing_can_be_made_nobody_tries_without_end(void **state)
 {
     struct pool_member members[MEMBERS_MAX + 1];
-    const struct pool_wish wish = {.replicas = 2, .preparing_max = 1};
+    const struct pool_desired wish = {.replicas = 2, .max_replacements = 1};
     size_t count = read_members("s??", members);
-    struct pool_choice choice = pool_decide(&wish, members, count);
+    struct pool_decision choice = pool_decide(&wish, members, count);
     (void)state;
-    assert_false(choice.wants_new);
-    assert_int_equal(choice.leaving, POOL_NOBODY);
+    assert_false(choice.needs_new);
+    assert_int_equal(choice.leaving, POOL_NO_MEMBER);
 }
 
 static void a_member_takes_its_steps_in_order(void **state)
 {
     static const struct {
-        struct pool_sight is;
+        struct pool_observation is;
         enum pool_step step;
     } steps[] = {
         {{.is_known = true}, POOL_CREATING},
@@ -148,9 +148,9 @@ static void a_member_takes_its_steps_in_order(void **state)
          POOL_SERVING},
         {{.is_known = true, .has_served = true, .is_joined = true}, POOL_SERVING},
         {{.is_known = true, .has_served = true, .is_server_ready = true}, POOL_FAILING},
-        {{.is_known = true, .has_served = true, .is_patience_over = true}, POOL_FAILED},
-        {{.has_served = true, .is_patience_over = true}, POOL_SERVING}, /* nobody knows */
-        {{.has_served = true, .was_failing = true, .is_patience_over = true}, POOL_FAILING},
+        {{.is_known = true, .has_served = true, .is_grace_over = true}, POOL_FAILED},
+        {{.has_served = true, .is_grace_over = true}, POOL_SERVING}, /* nobody knows */
+        {{.has_served = true, .was_failing = true, .is_grace_over = true}, POOL_FAILING},
         {{.has_served = true, .had_failed = true}, POOL_FAILED},
         {{.is_known = true, .has_served = true, .is_joined = true, .is_leaving = true},
          POOL_LEAVING},

@@ -292,7 +292,7 @@ static void a_pool_that_may_not_make_more_does_the_rest(void **state)
     world_edit(world, world_ref("", "resourcequotas", "default", "few"), allow_two);
     (void)fail_one(world);
     assert_string_equal(steps(world), "Serving Failed");
-    assert_true(world_noted(world, "Warning Refused"));
+    assert_true(world_has_event(world, "Warning Refused"));
     assert_int_equal(count(world, "servers"), 2);
     answers(world, "loadbalancerbackends", "True", "");
     assert_string_equal(steps(world), "Serving Serving");

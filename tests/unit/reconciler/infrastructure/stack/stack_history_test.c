@@ -13,7 +13,7 @@ static void a_changed_spec_that_fails_gives_way_to_the_last_good_one(void **stat
                             "," WEB "," CONFIG ",{\"name\":\"theirs\",\"object\":{\"apiVersion\":"
                             "\"v1\",\"kind\":\"ConfigMap\"}},{\"name\":\"new\",\"object\":{"
                             "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}}"));
-    assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
     assert_false(exists(world, map_ref("new")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
     assert_true(exists(world, map_ref("theirs")));
@@ -40,7 +40,7 @@ static void what_came_up_beside_reported_drift_outlasts_a_later_failure(void **s
     assert_string_equal(steps(world), "a:Drifted data:Ready");
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
     respec(world, REPORTING(LINK("a", "1") "," LINK("data", "1") "," LINK("theirs", "1")));
-    assert_true(world_noted(world, "Warning RollingBack generation 3 has failed, 2 is in force"));
+    assert_true(world_has_event(world, "Warning RollingBack generation 3 has failed, 2 is in force"));
     assert_true(exists(world, map_ref("data")));
 #undef REPORTING
 }
@@ -64,7 +64,7 @@ static void a_change_has_its_own_time_to_come_up(void **state)
     assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
     world->now_ms += 700000;
     world_settle(world);
-    assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
 }
 
 int main(void)

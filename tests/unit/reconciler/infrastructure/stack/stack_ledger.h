@@ -94,7 +94,7 @@ static inline void accuse(struct ledger *ledger, const struct entry *entry, cons
 
 /* The row of its stack that is about it; false: there is none. */
 static inline bool find_row(struct entry *entry, struct tt_version *version, struct tt_arena *arena,
-                            struct tt_holding *ret_row)
+                            struct tt_inventory_entry *ret_row)
 {
     struct tt_inventory inventory = {0};
     struct tt_stack_id id = {.name = tt_str_c(entry->owner)};
@@ -116,8 +116,8 @@ static inline bool is_being_replaced(const struct entry *of, struct tt_version *
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
     struct entry entry = *of; /* stays as it was before this step */
-    struct tt_holding row;
-    return find_row(&entry, version, arena, &row) && (row.past & TT_HOLDING_REPLACED) != 0;
+    struct tt_inventory_entry row;
+    return find_row(&entry, version, arena, &row) && (row.flags & TT_INVENTORY_REPLACED) != 0;
 }
 
 /* It was deleted since its stack does not list it any more. owner: an inner stack; may be NULL. */
@@ -210,7 +210,7 @@ static inline void check_entry(struct ledger *ledger, struct entry *entry,
                                struct tt_version *version, struct tt_arena *arena)
 {
     struct tt_stack_id id = {.name = tt_str_c(entry->owner)};
-    struct tt_holding row;
+    struct tt_inventory_entry row;
     TT_AUTO_BUF struct tt_buf key;
     bool is_found = find_row(entry, version, arena, &row);
     if (!tt_str_cut(&id.name, '/', &id.ns) || id.name.len == 0) {

@@ -64,7 +64,7 @@ static void change_spec(struct tt_object *stack)
     yyjson_mut_doc *doc = NULL;
     tt_buf_init(&text, SPEC_SIZE_MAX);
     write_spec(&text);
-    assert_int_equal(tt_json_parse(stack->arena, tt_buf_view(&text), TT_JSON_DUPLICATES_REFUSE,
+    assert_int_equal(tt_json_parse(stack->arena, tt_buf_view(&text), TT_JSON_DUPLICATES_REJECT,
                                    NULL, &doc, NULL),
                      0);
     yyjson_mut_val *spec =

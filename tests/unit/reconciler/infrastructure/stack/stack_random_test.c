@@ -34,7 +34,7 @@ static struct play *now; /* for callbacks that have no context */
 /* What has happened last, before the play is called a failure. */
 static void show_tail(void)
 {
-    const struct tt_buf *notes = &now->world->notes;
+    const struct tt_buf *notes = &now->world->events;
     size_t skipped = notes->len > TAIL_SIZE ? notes->len - TAIL_SIZE : 0;
     if (notes->len > 0) {
         (void)fputs(notes->ptr + skipped, stderr); /* longer than cmocka's own functions print */
@@ -44,7 +44,7 @@ static void show_tail(void)
 /* Beside the notes of the stacks, for whoever reads them. */
 static void tell(const char *who, const char *what)
 {
-    tt_buf_printf(&now->world->notes, "%s: %s\n", who, what);
+    tt_buf_printf(&now->world->events, "%s: %s\n", who, what);
 }
 
 static unsigned draw(unsigned below)
@@ -244,7 +244,7 @@ static void intrude(void)
 static void note_stays(struct tt_object *stack)
 {
     struct tt_pass *pass = world_pass(now->world);
-    assert_int_equal(tt_stay_note_deletion(pass->version, pass->kinds, stack, NULL), 0);
+    assert_int_equal(tt_retention_record_deletion(pass->version, pass->kinds, stack, NULL), 0);
     tt_pass_free(pass);
 }
 
@@ -310,11 +310,11 @@ static void put_spec(const char *json)
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     assert_int_equal(
-        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), 0);
+        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), 0);
     yyjson_mut_val *spec =
         tt_json_copy(object.doc, tt_json_mut_get(yyjson_mut_doc_get_root(doc), "spec"));
     assert_true(tt_json_put(object.doc, object.root, TT_STR("spec"), spec));
-    assert_int_equal(tt_pass_change(pass, &view, &object, NULL), 0);
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0);
     world_commit(now->world, pass);
 }
 
@@ -333,7 +333,7 @@ static void tell_manner(struct tt_buf *to, const struct manner *is)
 /* "keep, a0 stacks 1 adopt (protect -), b2 jobs of 0 first after 1" */
 static void tell_wish(void)
 {
-    struct tt_buf *to = &now->world->notes;
+    struct tt_buf *to = &now->world->events;
     tt_buf_printf(to, "the user: %s", now->wish.goes_back ? "Rollback" : "Keep");
     for (int i = 0; i < PARTS; i++) {
         const struct part *part = &now->wish.parts[i];

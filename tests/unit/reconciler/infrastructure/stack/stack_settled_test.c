@@ -125,17 +125,17 @@ static void apply(struct play *play)
                                          .graph = &nothing,
                                          .text = text_of,
                                          .ctx = play};
-    const struct tt_part part = {.object = yyjson_arr_get_first(objects_of(play, &play->applied)),
+    const struct tt_stack_resource part = {.object = yyjson_arr_get_first(objects_of(play, &play->applied)),
                                  .kind = tt_kinds_kind(pass->kinds, TT_STR(STACK), TT_STR("Stack")),
                                  .ref = stack_ref()};
-    struct tt_step step;
+    struct tt_stack_change step;
     struct tt_view view;
-    assert_int_equal(tt_step_find(&world, &part, &step, NULL), TT_OK);
-    if (step.kind == TT_STEP_CREATE) {
-        assert_int_equal(tt_pass_create(pass, part.kind, part.ref.ns, step.wanted.doc, NULL), 0);
-    } else if (step.kind == TT_STEP_UPDATE) {
+    assert_int_equal(tt_stack_change_find(&world, &part, &step, NULL), TT_OK);
+    if (step.kind == TT_STACK_CREATE) {
+        assert_int_equal(tt_pass_create(pass, part.kind, part.ref.ns, step.desired.doc, NULL), 0);
+    } else if (step.kind == TT_STACK_UPDATE) {
         assert_int_equal(tt_pass_view(pass, step.item, &view, NULL), TT_OK);
-        assert_int_equal(tt_pass_change(pass, &view, &step.wanted, NULL), TT_OK);
+        assert_int_equal(tt_pass_update_admitted(pass, &view, &step.desired, NULL), TT_OK);
     }
     world_commit(play->world, pass);
 }
@@ -151,13 +151,13 @@ static const char *plan(struct play *play, const struct wish *wish)
         .ns = TT_STR("default"),
         .objects = wish != NULL ? objects_of(play, wish) : NULL,
         .stacks = wish == NULL ? read_json(play, TT_STR("[\"shop\"]")) : NULL,
-        .is_whole = true,
+        .is_full = true,
         .text = text_of,
         .ctx = play};
     yyjson_mut_val *root = NULL;
     tt_buf_init(&text, TEXT_MAX);
     play->read_count = 0;
-    assert_int_equal(tt_plan_make(&source, tt_json_new(play->arena), &root, NULL), TT_OK);
+    assert_int_equal(tt_plan_create(&source, tt_json_new(play->arena), &root, NULL), TT_OK);
     tt_json_mut_write(&text, root);
     tt_pass_free(pass);
     return tt_arena_strndup(play->arena, text.ptr, text.len);

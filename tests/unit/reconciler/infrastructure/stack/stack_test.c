@@ -81,7 +81,7 @@ static void what_somebody_changed_is_put_back(void **state)
     world_edit(world, map_ref("config"), change_size);
     world_settle(world);
     assert_string_equal(text_at(world, map_ref("config"), "data.size"), "1");
-    assert_true(world_noted(world, "Normal Repaired config"));
+    assert_true(world_has_event(world, "Normal Repaired config"));
 }
 
 #define SERVICE(name)                                                                              \
@@ -362,7 +362,7 @@ static void a_job_is_waited_for_until_it_ends(void **state)
     assert_true(strstr(steps(world), "migrate:Progressing") != NULL);
     world_edit(world, world_ref("batch", "jobs", "default", "migrate"), fail_job);
     world_settle(world);
-    assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
 #undef JOB
 }
 
@@ -447,7 +447,7 @@ static void outputs_are_those_of_the_spec_in_force(void **state)
                "new",
                "1") "],"
                     "\"outputs\":{\"p\":\"${parameters.p}\",\"new\":\"${new.metadata.name}\"}}}");
-    assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
     assert_false(exists(world, map_ref("new")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
     assert_string_equal(text_at(world, stack_ref(), "status.outputs.p"), "");
@@ -467,8 +467,8 @@ static void a_way_back_deletes_nothing_that_was_there_or_is_protected(void **sta
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"db\"}}");
     world_create(world, "v1", "ConfigMap", "default", "{\"metadata\":{\"name\":\"theirs\"}}");
     respec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG GUARDED PLAIN("theirs", "")));
-    assert_true(world_noted(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
-    assert_true(world_noted(world, "Normal Released ConfigMap db stays"));
+    assert_true(world_has_event(world, "Warning RollingBack generation 2 has failed, 1 is in force"));
+    assert_true(world_has_event(world, "Normal Released ConfigMap db stays"));
     assert_true(exists(world, map_ref("db")));
     assert_true(exists(world, map_ref("safe")) && exists(world, map_ref("key")));
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready key:Ready safe:Ready");
@@ -494,12 +494,12 @@ static void what_was_to_stay_stays_though_no_controller_saw_that(void **state)
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     yyjson_mut_val *last = yyjson_mut_arr_get_first(tt_json_mut_get(object.root, "spec.resources"));
     assert_true(tt_json_set_str(object.doc, last, "deletionPolicy", TT_STR("Retain")));
-    assert_int_equal(tt_pass_change(pass, &view, &object, NULL), 0);
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0);
     world_commit(world, pass);
     respec(world, SPEC(WEB "," CONFIG));
     assert_string_equal(steps(world), "config:Ready web:Ready");
     assert_true(exists(world, map_ref("last")));
-    assert_true(world_noted(world, "Normal Released ConfigMap last stays"));
+    assert_true(world_has_event(world, "Normal Released ConfigMap last stays"));
 }
 
 static void retain_all(struct tt_object *stack)
@@ -554,7 +554,7 @@ static void what_was_to_stay_stays_though_the_spec_was_unreadable_since(void **s
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     assert_true(tt_json_set(object.doc, object.root, "spec.resources", yyjson_mut_arr(object.doc)));
     assert_true(tt_json_remove_path(object.root, "spec.outputs"));   /* they are about `web` */
-    assert_int_equal(tt_pass_change(pass, &view, &object, NULL), 0); /* makes the note */
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0); /* makes the note */
     world_commit(world, pass);
     world_edit(world, stack_ref(), lose_a_kind);
     pass = world_pass(world);
@@ -562,7 +562,7 @@ static void what_was_to_stay_stays_though_the_spec_was_unreadable_since(void **s
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     assert_true(tt_json_remove_path(object.root, "metadata.annotations"));
     assert_true(tt_json_set(object.doc, object.root, "spec.resources", yyjson_mut_arr(object.doc)));
-    assert_int_equal(tt_pass_change(pass, &view, &object, NULL), 0);
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0);
     world_commit(world, pass);
     world_settle(world);
     assert_string_equal(steps(world), "");

@@ -120,9 +120,9 @@ static inline void explain(struct verdict *verdict, struct tt_str name)
 static inline void judge_resource(struct verdict *verdict, yyjson_val *resource)
 {
     struct tt_str name = tt_json_get_str(resource, "name");
-    struct tt_holding holding;
+    struct tt_inventory_entry holding;
     struct tt_view object = {.item = NULL};
-    assert_int_equal(tt_holding_get(verdict->pass->version, verdict->pass->arena, &verdict->id,
+    assert_int_equal(tt_inventory_get(verdict->pass->version, verdict->pass->arena, &verdict->id,
                                     name, &holding, NULL),
                      0);
     if (holding.item != NULL) {

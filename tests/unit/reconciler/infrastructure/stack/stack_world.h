@@ -112,13 +112,13 @@ static inline const char *complaint(struct world *world)
 }
 
 /* Another object has the place of this one by now, whatever its resource is called. */
-static inline bool has_successor(const struct tt_inventory *rows, const struct tt_holding *row)
+static inline bool has_successor(const struct tt_inventory *rows, const struct tt_inventory_entry *row)
 {
     bool has = tt_str_find(row->name, '@') >= 0;
     for (size_t i = 0; !has && i < rows->count; i++) {
-        const struct tt_holding *other = &rows->items[i];
+        const struct tt_inventory_entry *other = &rows->items[i];
         has = tt_str_eq(other->ref.resource, row->ref.resource) &&
-              tt_str_eq(other->first, row->first) && other->ref.name.len > row->ref.name.len;
+              tt_str_eq(other->base_name, row->base_name) && other->ref.name.len > row->ref.name.len;
     }
     return has;
 }
@@ -195,11 +195,11 @@ static inline void respec(struct world *world, const char *json)
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), 0);
     assert_int_equal(
-        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REFUSE, NULL, &doc, NULL), 0);
+        tt_json_parse(pass->arena, tt_str_c(json), TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL), 0);
     yyjson_mut_val *spec =
         tt_json_copy(object.doc, tt_json_mut_get(yyjson_mut_doc_get_root(doc), "spec"));
     assert_true(tt_json_put(object.doc, object.root, TT_STR("spec"), spec));
-    assert_int_equal(tt_pass_change(pass, &view, &object, NULL), 0);
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0);
     world_commit(world, pass);
     world_settle(world);
 }

@@ -80,7 +80,7 @@ static struct aws_instances instances(void **state, const char *items)
 static void the_oldest_instance_alive_is_kept(void **state)
 {
     struct aws_instances there = instances(state, "");
-    assert_int_equal(there.count + there.ending + there.kept.id.len + there.dead.id.len, 0);
+    assert_int_equal(there.count + there.terminating + there.kept.id.len + there.dead.id.len, 0);
     there = instances(state, INSTANCE("i-3", "running", "03") INSTANCE("i-1", "stopped", "01")
                                  INSTANCE("i-2", "pending", "02"));
     assert_int_equal(there.count, 3);
@@ -90,7 +90,7 @@ static void the_oldest_instance_alive_is_kept(void **state)
     there = instances(state, INSTANCE("i-1", "terminated", "01") INSTANCE("i-3", "running", "03")
                                  INSTANCE("i-2", "shutting-down", "02"));
     assert_int_equal(there.count, 1);
-    assert_int_equal(there.ending, 1);
+    assert_int_equal(there.terminating, 1);
     assert_int_equal(there.surplus.len, 0);
     assert_text(there.kept.id, "i-3");
     assert_text(there.kept.private_address, "10.0.0.1");
@@ -106,7 +106,7 @@ static void a_group_lets_in_what_rules_allow_and_nothing_else(void **state)
     static struct aws_rules wanted, is;
     yyjson_doc *doc = NULL;
     assert_int_equal(tt_json_read(*state, TT_STR(text), &doc, NULL), TT_OK);
-    aws_rules_wanted(yyjson_doc_get_root(doc), *state, &wanted);
+    aws_rules_desired(yyjson_doc_get_root(doc), *state, &wanted);
     assert_int_equal(wanted.count, 6);
     assert_text(wanted.list[1].source, "192.0.2.7/32");
     assert_text(wanted.list[4].protocol, "udp");
@@ -120,11 +120,11 @@ static void a_group_lets_in_what_rules_allow_and_nothing_else(void **state)
                                   "</groupId></item></groups></item></ipPermissions></item>"),
                    &is);
     assert_int_equal(is.count, 2);
-    aws_rules_without(&wanted, &is);
+    aws_rules_subtract(&wanted, &is);
     assert_int_equal(wanted.count, 5);
     wanted.list[0] = is.list[0];
     wanted.count = 1;
-    aws_rules_without(&is, &wanted);
+    aws_rules_subtract(&is, &wanted);
     assert_int_equal(is.count, 1);
     assert_string_equal(is.list[0].kind, "Groups.1.GroupId");
 }
